@@ -3,7 +3,8 @@
 As in Mesos, certificates of servers are verified only with `VERIFY_SERVER_CERT` (or `VERIFY_CERT`), and clients need
 one only with `REQUIRE_CLIENT_CERT` (or `REQUIRE_CERT`). Ciphers are OpenSSL's defaults unless they are given. TLS 1.2
 and 1.3 are supported, older versions are not. With `SUPPORT_DOWNGRADE` servers accept plain HTTP too, and clients use
-it for servers that do not offer TLS.
+it for servers that do not offer TLS. `ZOOKEEPER`, which Mesos does not have, applies the settings of a client to
+ZooKeeper too.
 """
 
 from __future__ import annotations
@@ -74,8 +75,19 @@ _UNVERIFIED = f"The certificates of servers are not verified: set {PREFIX}VERIFY
 def client(environment: Mapping[str, str]) -> Client | None:
     """Return the TLS settings of a client, which needs no certificate of its own. Raises ValueError."""
     settings = _Settings(environment)
-    if not settings.enabled:
-        return None
+    return _identified_client(settings) if settings.enabled else None
+
+
+def zookeeper(environment: Mapping[str, str]) -> ssl.SSLContext | None:
+    """Return the context for connections to ZooKeeper, or None for plain ones. Raises ValueError.
+
+    `SUPPORT_DOWNGRADE` does not apply, because every connection begins with the password.
+    """
+    settings = _Settings(environment)
+    return _identified_client(settings).context if settings.zookeeper else None
+
+
+def _identified_client(settings: _Settings) -> Client:
     made = settings.client()
     if settings.text("CERT_FILE") and settings.text("KEY_FILE"):
         settings.identify(made.context)
@@ -117,6 +129,9 @@ class _Settings:
             name.removeprefix(PREFIX): value for name, value in environment.items() if name.startswith(PREFIX)
         }
         self.enabled = self.switch("ENABLED")
+        self.zookeeper = self.switch("ZOOKEEPER")
+        if self.zookeeper and not self.enabled:
+            raise ValueError(f"{PREFIX}ZOOKEEPER needs {PREFIX}ENABLED")
         self.requires_clients = any(self.switch(name) for name in _REQUIRE)
 
     def text(self, name: str) -> str:

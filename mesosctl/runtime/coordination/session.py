@@ -8,6 +8,9 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
+import socket
+import ssl
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -26,6 +29,7 @@ from kazoo.handlers.threading import SequentialThreadingHandler
 from kazoo.protocol.states import KazooState, ZnodeStat
 from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE, Permissions
 
+from mesosctl.runtime import tls
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
 
 __all__ = [
@@ -81,16 +85,28 @@ log.addFilter(_is_no_login)
 log.addFilter(Seldom())
 
 
-def _handler(seconds: float) -> Any:
+def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
     """kazoo's threads, which give each server `seconds` to connect, so that all are tried within a session's timeout,
     as by ZooKeeper's own client.
 
     By default kazoo gives the first server all of that time. If it cannot be reached, the session ends before another
-    one is tried.
+    one is tried. kazoo's own TLS is not used, because it always trusts the system's authorities too.
     """
     handler = SequentialThreadingHandler()
-    connect = handler.create_connection
-    handler.create_connection = lambda *arguments, **options: connect(*arguments, **{**options, "timeout": seconds})
+    connect_plain, select_plain = handler.create_connection, handler.select
+
+    def connect(*, address: tuple[str, int], hostname: str, **_: object) -> socket.socket:
+        plain: socket.socket = connect_plain(address=address, timeout=seconds)
+        return context.wrap_socket(plain, server_hostname=hostname) if context else plain
+
+    def select(readers: list[Any], writers: list[Any], errors: list[Any], timeout: float | None = None) -> Any:
+        # One TLS record can hold several answers. The kernel knows nothing of those that OpenSSL has read already.
+        decrypted = [each for each in readers if isinstance(each, ssl.SSLSocket) and each.pending()]
+        return (decrypted, [], []) if decrypted else select_plain(readers, writers, errors, timeout)
+
+    handler.create_connection = connect
+    if context:
+        handler.select = select
     return handler
 
 
@@ -100,7 +116,7 @@ class ZooKeeperSession:
     """
 
     def __init__(self, url: ZooKeeperUrl, timeout: float, changed: Callable[[], None]) -> None:
-        """`timeout` of the session, in seconds."""
+        """`timeout` of the session, in seconds. Raises ValueError if the environment's TLS settings are wrong."""
         from kazoo.client import KazooClient  # slow to import, and many programs do not use ZooKeeper
         from kazoo.retry import KazooRetry
 
@@ -112,7 +128,7 @@ class ZooKeeperSession:
         self._client = KazooClient(
             hosts=url.servers,
             timeout=timeout,
-            handler=_handler(timeout / len(url.servers.split(","))),
+            handler=_handler(timeout / len(url.servers.split(",")), tls.zookeeper(os.environ)),
             default_acl=self.acl,
             auth_data=[("digest", login) for login in url.logins],
             connection_retry=KazooRetry(**_RETRY_DELAYS),
