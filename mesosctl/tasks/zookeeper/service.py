@@ -38,10 +38,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         manager=facts.init,
         ready=_ready(cluster, host),
         ready_timeout=READY_TIMEOUT,
+        log=log_file(cluster),
         port=cluster.zookeeper.client_port,
         member=f"{ask} | sed -n -e 's/^Mode: //p' -e 's/.*not in the whitelist.*/unknown/p'",
     )
     return [move, service] if move else [service]
+
+
+def log_file(cluster: Cluster) -> str:
+    return f"{cluster.zookeeper.log_dir}/zookeeper.log"
 
 
 def srvr(cluster: Cluster) -> str:
