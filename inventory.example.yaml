@@ -219,6 +219,8 @@ zookeeper:
   #   username: mesos
   #   # Password, without `@`, `/` and `:`. (env:NAME or file:PATH)
   #   password: env:ZK_PASSWORD
+  # With `secure: true`, encrypt the connections to and among the servers.
+  tls: true
   # Further lines of zoo.cfg.
   # For instance: {snapCount: 50000}
   settings: {}

@@ -15,7 +15,7 @@ from mesosctl.engine import audit, keys, lock, removals, rolling, upload
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.engine.workflow import refuse
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
@@ -24,6 +24,7 @@ from mesosctl.report import Result, Status
 from mesosctl.resources.program import Lock, Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
+from mesosctl.tasks.zookeeper import tls
 
 LOCK_SECONDS = 1800
 """How long a host's lock lasts if its run disappears."""
@@ -125,7 +126,7 @@ class Chapters:
         self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: ChapterPart
     ) -> Done:
         facts = self._facts(names)
-        cluster = self._prepared(names, facts, write=write)
+        cluster = self._with_next_tls_phase(self._prepared(names, facts, write=write), names, facts)
         refuse(cluster, {self._host.name: facts})
         resources = part.of(
             [each for name in names for each in tasks.chapter(name).resources(cluster, self._host, facts)]
@@ -171,6 +172,22 @@ class Chapters:
             if write:
                 tarball.ensure(cluster)
         return cluster
+
+    def _with_next_tls_phase(self, cluster: Cluster, names: Sequence[str], facts: Facts) -> Cluster:
+        """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""
+        if "zookeeper" not in names or not self._host.has(Role.ZOOKEEPER):
+            return cluster
+        own = {self._host.name: facts}
+        if tls.is_declared(cluster) and (version := tls.old_version(cluster, own)):
+            # The roles of the other hosts cannot know that they have to do without.
+            raise RefusedError(
+                f"ZooKeeper {version} is too old for TLS",
+                where=self._host.name,
+                fix=f"set zookeeper.tls to false, or name {tls.OLDEST} or later in zookeeper.tarball",
+            )
+        cluster = tls.as_found(cluster, own)
+        phases = tls.phases(cluster, own)
+        return tls.in_phase(cluster, phases[0]) if phases else cluster
 
     def _record(self, changed: Sequence[str], failure: str = "") -> None:
         """Enter the changes in the audit log. Of parts that changed nothing, only the first one of the playbook is

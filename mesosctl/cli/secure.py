@@ -46,9 +46,9 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
     """Turn on passwords and TLS for ZooKeeper, masters, agents and Marathon, also while the cluster runs.
 
     Writes `secure: true` into the inventory, makes certificates and passwords, and bootstraps the hosts. In a running
-    cluster services restart one after the other, twice: first they accept encrypted and plain connections, then only
-    encrypted ones with a password. Tasks keep running. Can be interrupted and run again. Shows the changes and asks
-    first.
+    cluster services restart one after the other, twice (ZooKeeper three times): first they accept encrypted and plain
+    connections, then only encrypted ones with a password. Tasks keep running. Can be interrupted and run again. Shows
+    the changes and asks first.
 
     With --rotate all services restart three times, one after the other: they accept the new passwords and certificates
     beside the old ones, use the new ones, and forget the old ones. Run it again if it was interrupted.
@@ -106,7 +106,7 @@ def _turn_on(session: Session, inventory: Path, *, dry_run: bool, yes: bool) -> 
     show_changes(report, steps, diffs=dry_run)
     click.echo(f"\n{inventory.name}: secure: true")
     if is_running:
-        click.echo("Services restart one after the other, twice. Tasks keep running.")
+        click.echo("Services restart one after the other, twice (ZooKeeper up to three times).\nTasks keep running.")
     if dry_run:
         return
     agree(f"Secure the cluster {session.cluster.name}?", yes)

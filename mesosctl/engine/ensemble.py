@@ -1,4 +1,4 @@
-"""Changes the members of the ZooKeeper ensemble in a running cluster: one server at a time, without losing the quorum.
+"""Changes a running ZooKeeper ensemble one server at a time, without losing the quorum: its members, and its TLS.
 
 A new server starts first and copies the data, without a vote. Then the others are restarted one after the other, with
 the new list of members, the leader last. A server that leaves serves until the others do without it; if it leads, it
@@ -7,19 +7,26 @@ first hands that over, because the others would not follow a leader that their l
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.report import Result, Status
 from mesosctl.resources.program import STATE_DIR, Mode
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.status import majority
-from mesosctl.tasks.zookeeper import configuration, service
+from mesosctl.tasks.zookeeper import configuration, service, tls
 from mesosctl.tasks.zookeeper.members import MemberChange
 
 STAGE = "zookeeper"
+RESTARTS = {
+    TlsPhase.OFF: "without TLS",
+    TlsPhase.ACCEPTED: "to accept TLS, with plain connections among the servers",
+    TlsPhase.USED: "to use TLS among the servers, without requiring it",
+    TlsPhase.REQUIRED: "to require TLS among the servers",
+}
 
 
 def announce(run: Run, changes: Sequence[MemberChange]) -> None:
@@ -37,16 +44,29 @@ def change_members(run: Run, cluster: Cluster, changes: Sequence[MemberChange], 
 
     These are the declared ones. If a server fails, the changes stop there, and the next run continues.
     """
-    declared = run.cluster
-    try:
-        for change in changes:
-            if not _Turn(run, change, mode).take():
-                reached = change.before if change.joins else change.after
-                _tell(run, change.host, reached)
-                return reached
-    finally:
-        run.cluster = declared
+    for change in changes:
+        if not _Turn(run, change, mode).take():
+            reached = change.before if change.joins else change.after
+            _tell(run, change.host, reached)
+            return reached
     return cluster
+
+
+def change_tls(run: Run, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mode) -> bool:
+    """Restart all servers once for each phase; a dry run only reports that. Returns False if one of them failed."""
+    names = _members(cluster)
+    for phase in phases:
+        if not mode.write:
+            result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
+            for name in names:
+                run.at(cluster.host(name), STAGE).results.append(result)
+        elif not _Servers(run, f"TLS {phase.name.lower()}", mode).bring_about(tls.in_phase(cluster, phase), names):
+            for host in run.alive:
+                run.report.hosts[host.name].notes.append(
+                    "the run stopped while ZooKeeper's TLS was being changed: repair what failed, then run this again"
+                )
+            return False
+    return True
 
 
 def _tell(run: Run, host: str, reached: Cluster) -> None:
@@ -57,40 +77,16 @@ def _tell(run: Run, host: str, reached: Cluster) -> None:
         )
 
 
-class _Turn:
-    """A single change, from quorum to quorum. Its steps return whether all servers take part afterwards."""
+class _Servers:
+    """Reconfigures servers in a stage of their own, which has this title."""
 
-    def __init__(self, run: Run, change: MemberChange, mode: Mode) -> None:
+    def __init__(self, run: Run, title: str, mode: Mode) -> None:
         self._run = run
-        self._change = change
+        self._title = title
         self._mode = mode
 
-    def take(self) -> bool:
-        """Make the change."""
-        before, after, host = self._change.before, self._change.after, self._change.host
-        members = _members(before)
-        if not self._have_quorum(members) and not self._bring_about(before, members):
-            return False
-        if self._change.joins:
-            return self._bring_about(after, [host]) and self._bring_about(after, _members(after))
-        stay = [name for name in members if name != host]
-        if not self._run.is_alive(host):
-            return self._bring_about(after, stay)
-        if len(stay) == 2:
-            # With a list of two, a server cannot follow a leader of three. It would miss what is written meanwhile, and
-            # the other one could not serve without it.
-            return self._retire(host) and self._bring_about(after, stay)
-        if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
-            server = service.resources(before, before.host(host), self._run.facts[host])
-            self._stage(before, {host: [_handed_over(), *server]})
-        return self._bring_about(after, stay) and self._retire(host)
-
-    def _have_quorum(self, members: Sequence[str]) -> bool:
-        serving = [name for name in members if name in self._run.facts and self._run.facts[name].zookeeper.serves]
-        return len(serving) >= majority(len(members))
-
-    def _bring_about(self, cluster: Cluster, names: Sequence[str]) -> bool:
-        """Configure these servers for the members of `cluster`, and start or restart them in order."""
+    def bring_about(self, cluster: Cluster, names: Sequence[str]) -> bool:
+        """Configure these servers for `cluster`, and start or restart them in order. False if one failed."""
         here = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
         facts = self._run.facts
         self._stage(
@@ -105,25 +101,64 @@ class _Turn:
         )
         if len(names) == len(_members(cluster)):  # of two servers the first has to wait for the second
             self._stage(cluster, {name: [_takes_part(cluster)] for name in here})
-        self._look_again(here)
+        self._look_again(cluster, here)
         return bool(here) and all(map(self._run.is_alive, here))
+
+    def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
+        stage = StageRun(run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, last=False)
+        with self._running_on(cluster):
+            stage.take(quorum_role=Role.ZOOKEEPER)
+
+    def _look_again(self, cluster: Cluster, names: Collection[str]) -> None:
+        hosts = [cluster.host(name) for name in names if self._run.is_alive(name)]
+        with self._running_on(cluster):
+            self._run.facts.update(self._run.facts_of(hosts))
+
+    @contextmanager
+    def _running_on(self, cluster: Cluster) -> Iterator[None]:
+        declared, self._run.cluster = self._run.cluster, cluster
+        try:
+            yield
+        finally:
+            self._run.cluster = declared
+
+
+class _Turn(_Servers):
+    """A change of members, from quorum to quorum. Its steps return whether all servers take part afterwards."""
+
+    def __init__(self, run: Run, change: MemberChange, mode: Mode) -> None:
+        super().__init__(run, str(change), mode)
+        self._change = change
+
+    def take(self) -> bool:
+        """Make the change."""
+        before, after, host = self._change.before, self._change.after, self._change.host
+        members = _members(before)
+        if not self._have_quorum(members) and not self.bring_about(before, members):
+            return False
+        if self._change.joins:
+            return self.bring_about(after, [host]) and self.bring_about(after, _members(after))
+        stay = [name for name in members if name != host]
+        if not self._run.is_alive(host):
+            return self.bring_about(after, stay)
+        if len(stay) == 2:
+            # With a list of two, a server cannot follow a leader of three. It would miss what is written meanwhile, and
+            # the other one could not serve without it.
+            return self._retire(host) and self.bring_about(after, stay)
+        if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
+            server = service.resources(before, before.host(host), self._run.facts[host])
+            self._stage(before, {host: [_handed_over(), *server]})
+        return self.bring_about(after, stay) and self._retire(host)
+
+    def _have_quorum(self, members: Sequence[str]) -> bool:
+        serving = [name for name in members if name in self._run.facts and self._run.facts[name].zookeeper.serves]
+        return len(serving) >= majority(len(members))
 
     def _retire(self, name: str) -> bool:
         after = self._change.after
         self._stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
-        self._look_again([name])
+        self._look_again(after, [name])
         return self._run.is_alive(name)
-
-    def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
-        self._run.cluster = cluster
-        stage = StageRun(
-            run=self._run, name=f"{STAGE} {self._change}", resources=resources, mode=self._mode, last=False
-        )
-        stage.take(quorum_role=Role.ZOOKEEPER)
-
-    def _look_again(self, names: Collection[str]) -> None:
-        hosts = [self._run.cluster.host(name) for name in names if self._run.is_alive(name)]
-        self._run.facts.update(self._run.facts_of(hosts))
 
 
 def _members(cluster: Cluster) -> list[str]:

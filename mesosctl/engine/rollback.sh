@@ -6,6 +6,14 @@
 places() {
 	grep -hoE '^(server\.[0-9]+|dataDir|dataLogDir|clientPort)=.*|MESOS_(work_dir|quorum|zk|master)=.*|--zk [^ ]+' "$1" | tr -d "\"'" | sort
 }
+
+# trust FILE: what decides whom a server talks to. One that returned to former values could not join the others.
+trust() {
+	case $1 in
+	*.pem) cat "$1" ;;
+	*) grep -E '^(sslQuorum|portUnification)=' "$1" ;;
+	esac 2>/dev/null
+}
 if [ -f "$S/former/paths" ]; then
 	tell kept "$(readlink "$former_release")"
 	[ ! -f "$S/former/packages" ] || sed "s/^/$n package /" "$S/former/packages"
@@ -17,8 +25,10 @@ if [ -f "$S/former/paths" ]; then
 		tell missing "${release%/*}/$(readlink "$former_release")"
 	fi
 	while read -r _path _state _; do
-		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon) ;; *) continue ;; esac
+		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon | */ca.pem | */truststore.pem) ;; *) continue ;; esac
 		_was=$S/former/files/$(printf %s "$_path" | tr / %)
+		[ "$(trust "$_path")" = "$(trust "$_was")" ] || tell secured "$_path"
+		case $_path in *.pem) continue ;; esac
 		if [ "$_state" = absent ]; then
 			[ ! -e "$_path" ] || tell moved "$_path"
 		elif [ ! -f "$_path" ] || [ "$(places "$_path")" != "$(places "$_was")" ]; then

@@ -196,6 +196,7 @@ def former(run: Run) -> Former:
     for name, answer in answers.items():
         reasons += [f"{name}: the former release is no longer in {path}" for path in answer.all("missing")]
         reasons += [f"{name}: {path} has other data directories, servers or quorum now" for path in answer.all("moved")]
+        reasons += [f"{name}: {path} has other TLS settings or authorities now" for path in answer.all("secured")]
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},

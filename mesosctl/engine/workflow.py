@@ -15,7 +15,7 @@ from mesosctl.engine.stage import StageRun
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.report import Report, ReportListener
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
@@ -23,7 +23,7 @@ from mesosctl.security import vault
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.safety_checks import zookeeper_members
-from mesosctl.tasks.zookeeper import members
+from mesosctl.tasks.zookeeper import members, tls
 from mesosctl.tasks.zookeeper.members import MemberChange
 from mesosctl.transport import Transport
 
@@ -115,32 +115,73 @@ def execute(
                 if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
                     _raise(zookeeper_members.before_start(cluster, run.facts))
                 cluster = _with_generated(run, steps, others, seen, store=mode.write)
+                cluster = _with_present_tls(run, cluster, steps, seen)
                 steps = source.steps(steps) if source else steps
             elif guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
                 _raise(safety_checks.reset.refusals(cluster, run.hosts, run.facts))
-            ordered = list(reversed(steps)) if mode.revert else list(steps)
-            changes = () if mode.revert else _member_changes(run, cluster, steps, guarded=guarded)
-            for step in ordered:
-                if changes and mode.write and step.stage.name == "configure":
-                    cluster = ensemble.change_members(run, cluster, changes, mode)
-                elif changes and not mode.write and step.stage.name == ensemble.STAGE:
-                    ensemble.announce(run, changes)
-                if step.stage.name == "marathons" and cluster.distribution != "bundled" and not mode.revert:
-                    _change_principal(run, cluster, mode)
-                joins = not mode.revert and any(MASTER in its.running for its in run.facts.values())
-                resources = {
-                    host.name: _wanted(step, cluster, cluster.host(host.name), run.facts[host.name], joins=joins)
-                    for host in run.alive
-                }
-                stage = StageRun(
-                    run=run, name=step.stage.name, resources=resources, mode=mode, last=step is ordered[-1]
-                )
-                stage.take(
-                    quorum_role=step.stage.quorum_role, rolling_role=step.stage.rolling_role, canary=step.stage.canary
-                )
+            if mode.revert:
+                for step in reversed(steps):
+                    _take(run, cluster, step, mode, last=step is steps[0])
+            else:
+                _go_forward(run, cluster, steps, mode, guarded=guarded)
     except KeyboardInterrupt:
         run.report.interrupted = True
     return run.report
+
+
+def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> None:
+    """Take the steps, and between them make the changes that need several restarts."""
+    changes = _member_changes(run, cluster, steps, guarded=guarded)
+    ends_tls = False
+    for step in steps:
+        if step.stage.name == "configure":
+            if mode.write:
+                cluster = ensemble.change_members(run, cluster, changes, mode)
+            phases = _tls_phases(run, cluster, steps)
+            if phases and any(run.facts[host.name].zookeeper.serves for host in cluster.with_role(Role.ZOOKEEPER)):
+                # The servers accept TLS until their clients have restarted without it.
+                ends_tls = mode.write and phases[-1] is TlsPhase.OFF
+                phases = phases[:-1] if ends_tls else phases
+                if not ensemble.change_tls(run, cluster, phases, mode):
+                    return
+            cluster = tls.in_phase(cluster, phases[-1]) if phases else cluster
+        elif step.stage.name == ensemble.STAGE and not mode.write:
+            ensemble.announce(run, changes)
+        elif step.stage.name == "marathons" and cluster.distribution != "bundled":
+            _change_principal(run, cluster, mode)
+        _take(run, cluster, step, mode, last=step is steps[-1] and not ends_tls)
+    if ends_tls and not run.report.failed:
+        ensemble.change_tls(run, cluster, [TlsPhase.OFF], mode)
+
+
+def _take(run: Run, cluster: Cluster, step: Step, mode: Mode, *, last: bool) -> None:
+    joins = not mode.revert and any(MASTER in its.running for its in run.facts.values())
+    resources = {
+        host.name: _wanted(step, cluster, cluster.host(host.name), run.facts[host.name], joins=joins)
+        for host in run.alive
+    }
+    stage = StageRun(run=run, name=step.stage.name, resources=resources, mode=mode, last=last)
+    stage.take(quorum_role=step.stage.quorum_role, rolling_role=step.stage.rolling_role, canary=step.stage.canary)
+
+
+def _with_present_tls(run: Run, cluster: Cluster, steps: Sequence[Step], seen: dict[str, Facts]) -> Cluster:
+    """The cluster with the TLS that its ZooKeeper servers have now: whatever the run configures must work with them."""
+    if not any(step.stage.name == "configure" for step in steps):
+        return cluster
+    facts = seen | run.facts
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    if tls.is_declared(cluster) and not any(host.name in facts for host in servers):
+        facts |= run.facts_of([host for host in servers if host.name not in run.report.hosts])
+    return tls.as_found(cluster, facts)
+
+
+def _tls_phases(run: Run, cluster: Cluster, steps: Sequence[Step]) -> list[TlsPhase]:
+    """The phases of ZooKeeper's TLS that this run goes through. Only a whole bootstrap that reaches all servers has
+    any: a server that missed two could not rejoin, and a rollback could not undo those of an upgrade."""
+    is_whole = set(tasks.STAGES) <= {step.stage for step in steps} and len(run.hosts) == len(cluster.hosts)
+    if is_whole and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
+        return tls.phases(cluster, run.facts)
+    return []
 
 
 def _change_principal(run: Run, cluster: Cluster, mode: Mode) -> None:
@@ -180,7 +221,7 @@ def _with_generated(
     `seen` has the facts of the `others`. With `store` new keys and passwords are kept.
     """
     cluster, chapters = run.cluster, {name for step in steps for name in step.stage.tasks}
-    if store and chapters & {"mesos", "marathon"}:
+    if store and chapters & {"zookeeper", "mesos", "marathon"}:
         vault.keep(cluster)
     if "ssh_keys" in chapters:
         asked = {*run.report.hosts, *(host.name for host in others)}

@@ -139,7 +139,7 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 	fi
 	[ ! -e "$S/dirty/zookeeper" ] || tell zookeeper_pending 1
 	if [ -f "$S/manifest" ]; then
-		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \
+		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/[a-z]*store\.pem\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \
 			-e "s#^created \($zk_data\|$zk_log\)\$#$n zookeeper_record created \1#p" \
 			-e "s#^started zookeeper\$#$n zookeeper_started 1#p" "$S/manifest"
 	fi

@@ -177,6 +177,7 @@ ZOOKEEPER = Section(
         CREDENTIALS,
         CREDENTIALS.doc,
     ),
+    Key("tls", BOOLEAN, "With `secure: true`, encrypt the connections to and among the servers."),
     Key(
         "settings", MapOf(flags.ZOOKEEPER_SETTING, form.FREE), "Further lines of zoo.cfg.", example="{snapCount: 50000}"
     ),

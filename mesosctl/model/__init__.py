@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import StrEnum
+from enum import IntEnum, StrEnum
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, TypeVar
@@ -218,6 +218,17 @@ class Credentials:
     password: Secret
 
 
+class TlsPhase(IntEnum):
+    """How far ZooKeeper's servers use TLS among themselves. Clients can use it from `ACCEPTED` on."""
+
+    OFF = 0
+    ACCEPTED = 1
+    """They accept both kinds of connections, and open plain ones."""
+    USED = 2
+    """They accept both kinds, and open encrypted ones."""
+    REQUIRED = 3
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Zookeeper:
     tarball: Tarball | None = None
@@ -249,6 +260,10 @@ class Zookeeper:
     credentials: Credentials | None = None
     other_logins: tuple[Credentials, ...] = ()
     """Those that own the data of Mesos and Marathon beside `credentials`, while its password is being replaced."""
+    tls: bool = True
+    """Whether a secured cluster encrypts the connections to and among the servers."""
+    tls_phase: TlsPhase | None = None
+    """Set by a run that finds the servers in another phase than the declared one."""
     settings: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     """Further lines of zoo.cfg."""
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import ipaddress
+import secrets
 from datetime import UTC, datetime, timedelta
 from typing import TYPE_CHECKING
 
@@ -24,7 +25,8 @@ def authority(cluster: str, now: datetime) -> Identity:
     from cryptography import x509
 
     key = _new_key()
-    name = _name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M}")
+    # Of two authorities with the same name, ZooKeeper would trust only one.
+    name = _name(f"mesosctl {cluster} {now:%Y-%m-%d %H:%M} {secrets.token_hex(4)}")
     usage = x509.KeyUsage(
         digital_signature=False,
         content_commitment=False,

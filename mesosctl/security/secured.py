@@ -9,11 +9,12 @@ from __future__ import annotations
 from dataclasses import replace
 from types import MappingProxyType
 
-from mesosctl.model import Authentication, Cluster, Credentials, MarathonSettings, Secret, Tls
+from mesosctl.model import Authentication, Cluster, Credentials, MarathonSettings, Role, Secret, Tls
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import AGENT, MARATHON, OPERATOR, Vault
 
 ZOOKEEPER_USER = "mesos"
+MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
 def secured(cluster: Cluster, vault: Vault) -> Cluster:
@@ -34,7 +35,7 @@ def secured(cluster: Cluster, vault: Vault) -> Cluster:
         zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(others))
     hosts = tuple(
         replace(host, certificate=its.identity.certificate, key=Secret(source, its.identity.key))
-        if (its := vault.hosts.get(host.name))
+        if host.roles & MESOS_ROLES and (its := vault.hosts.get(host.name))
         else host
         for host in cluster.hosts
     )

@@ -23,7 +23,7 @@ from mesosctl.security import certificates
 PASSWORD_BYTES = 24
 RENEWED = timedelta(days=400)
 """A certificate is replaced as soon as it is valid for less than this."""
-SERVERS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
+SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 """Roles whose programs have certificates."""
 
 

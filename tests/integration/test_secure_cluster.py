@@ -54,7 +54,8 @@ PROGRAMS = {"mesos-master": "master", "mesos-agent": "agent", "marathon": "marat
 class Hosts:
     """Each host of the inventory is a folder on this machine, in place of its root."""
 
-    def __init__(self, inventory: Path) -> None:
+    def __init__(self, inventory: Path, zookeeper: ZooKeeper) -> None:
+        self._zookeeper = zookeeper
         self.inventory = inventory
         self._folder = inventory.parent
         self._running: dict[tuple[str, str], subprocess.Popen[bytes]] = {}
@@ -63,6 +64,8 @@ class Hosts:
         """Configure and restart one program after the other, as `mesosctl bootstrap` does."""
         cluster = load_inventory(self.inventory)
         vault.keep(cluster)
+        self._zookeeper.kill()
+        self._zookeeper.start(cluster)
         for host in cluster.hosts:
             self._configure(self._local(cluster, host), host)
         for role, service in zip((Role.MASTER, Role.AGENT, Role.MARATHON), PROGRAMS, strict=True):
@@ -137,8 +140,9 @@ class Hosts:
 
 
 @pytest.fixture
-def hosts(tmp_path: Path, zookeeper: ZooKeeper, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
+def hosts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Hosts]:
     tmp_path.chmod(0o755)
+    zookeeper = ZooKeeper(tmp_path)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
     inventory = tmp_path / "inventory.yaml"
     text = INVENTORY.format(
@@ -151,9 +155,10 @@ def hosts(tmp_path: Path, zookeeper: ZooKeeper, monkeypatch: pytest.MonkeyPatch)
         last=SITE_PORTS[0] + 99,
     )
     inventory.write_text(text)
-    hosts = Hosts(inventory)
+    hosts = Hosts(inventory, zookeeper)
     yield hosts
     hosts.end()
+    zookeeper.kill()
 
 
 def marathon(cluster: Cluster) -> MarathonClient:

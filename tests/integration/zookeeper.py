@@ -8,6 +8,10 @@ import subprocess
 import time
 from pathlib import Path
 
+from mesosctl.facts.zookeeper import CONF
+from mesosctl.model import Cluster, Role
+from mesosctl.tasks.zookeeper import tls
+from mesosctl.tasks.zookeeper.package import class_path
 from tests.ports import free_port
 
 _CLASSES = "/usr/share/java/zookeeper.jar:/usr/share/java/zookeeper-jute.jar:/usr/share/java/*"
@@ -31,16 +35,17 @@ class ZooKeeper:
         """`path` without a slash; `credentials` as user:password."""
         return f"zk://{credentials}{'@' if credentials else ''}{self.server}/{path}"
 
-    def start(self) -> None:
-        """Returns when it serves."""
+    def start(self, cluster: Cluster | None = None) -> None:
+        """Returns when it serves. With a cluster, it has the class path and the TLS of that cluster's first server."""
         configuration = self._folder / "zoo.cfg"
         configuration.write_text(
             f"dataDir={self._folder / 'data'}\nclientPort={self.port}\nclientPortAddress=127.0.0.1\n"
             "tickTime=200\nminSessionTimeout=400\nmaxSessionTimeout=60000\nadmin.enableServer=false\n"
-            "4lw.commands.whitelist=srvr\nmaxClientCnxns=0\n"
+            "4lw.commands.whitelist=srvr\nmaxClientCnxns=0\n" + (self._install_tls(cluster) if cluster else "")
         )
         with (self._folder / "zookeeper.log").open("ab") as log:
-            command = ["java", "-Xmx256m", "-cp", _CLASSES, _SERVER, str(configuration)]
+            classes = class_path(cluster) if cluster else _CLASSES
+            command = ["java", "-Xmx256m", "-cp", classes, _SERVER, str(configuration)]
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         end = time.monotonic() + _WAIT_SECONDS
         while not self._serves():
@@ -63,6 +68,13 @@ class ZooKeeper:
     def resume(self) -> None:
         assert self._process
         self._process.send_signal(signal.SIGCONT)
+
+    def _install_tls(self, cluster: Cluster) -> str:
+        """Write the key and certificates, and return the lines for zoo.cfg."""
+        for file in tls.files(cluster, cluster.with_role(Role.ZOOKEEPER)[0]):
+            (self._folder / Path(file.path).name).write_text(file.content)
+        lines = "".join(f"{name}={value}\n" for name, value in tls.settings(cluster).items())
+        return lines.replace(CONF, str(self._folder))
 
     def _serves(self) -> bool:
         try:

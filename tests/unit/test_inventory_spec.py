@@ -29,7 +29,7 @@ EXAMPLE = Path(__file__).parents[2] / "inventory.example.yaml"
 NOT_DECLARED = {
     "Cluster": {"own", "path", "state_dir", "keys", "bundles", "derived", "vault"},
     "Host": {"name", "certificate", "key"},
-    "Zookeeper": {"other_logins"},
+    "Zookeeper": {"other_logins", "tls_phase"},
 }
 """Fields of the model that do not come from a key of the same name."""
 OTHER_DEFAULTS = {("Mesos", "quorum"): "auto", ("Mesos", "cluster"): None, ("Host", "ssh"): None}

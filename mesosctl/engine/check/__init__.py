@@ -59,6 +59,7 @@ CHECKS: tuple[Check, ...] = (
     Check("node-ports", "The host can connect to the services on the other hosts; no firewall blocks them."),
     Check("package-source", "Packages can be downloaded, through the declared proxy if there is one."),
     Check("authentication", "Services accept changes only with a password."),
+    Check("zookeeper-tls", "A secured cluster encrypts the connections to and among ZooKeeper's servers."),
     Check("safety", "No safety check refuses `bootstrap`: it would lose no data, and there are packages for the host."),
 )
 
@@ -113,7 +114,7 @@ def findings(
     `facts` are the deep facts of the hosts that answered, `failures` says why others did not; hosts that are in
     neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
     """
-    from mesosctl.engine.check import safety
+    from mesosctl.engine.check import safety, zookeeper_tls
 
     found: list[CheckResult] = []
     clock = median(each.clock for each in facts.values()) if facts else 0.0
@@ -123,6 +124,7 @@ def findings(
         elif host.name in facts:
             found += _host(HostView(cluster, host, facts, clock))
     found.append(_authentication(cluster))
+    found += zookeeper_tls.findings(cluster, {**unchecked, **facts})
     found += safety.findings(cluster, facts, found, unchecked)
     order = {check.id: place for place, check in enumerate(CHECKS)}
     hosts = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
@@ -137,9 +139,6 @@ def _authentication(cluster: Cluster) -> CheckResult:
     ]
     if not may:
         message = "every service accepts changes only with a password"
-        if cluster.secure and cluster.with_role(Role.ZOOKEEPER):
-            port = cluster.zookeeper.client_port
-            message += f"; connections to ZooKeeper (port {port}) are not encrypted, and everyone can read who leads"
         return CheckResult(check="authentication", host="", severity=CheckSeverity.OK, message=message)
     scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
     return CheckResult(

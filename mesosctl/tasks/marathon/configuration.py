@@ -20,6 +20,7 @@ from mesosctl.tasks.common import endpoint, zookeeper_url
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.mesos.configuration import browser_flags, configuration_directory, login_flags, marathon_logins
 from mesosctl.tasks.mesos.python import runs_bundled
+from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -65,6 +66,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [ServiceRemoved(name=NAME, manager=facts.init), *gone]
     flags = marathon_flags(cluster, host)
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
+    if runs_bundled(cluster, host, facts):  # also with Apache Mesos
+        variables |= zookeeper_tls.client_variables(cluster)
     secret = {*MARATHON_SECRETS, *(("master", "zk") if cluster.zookeeper.credentials else ())}
     hidden = variables | {f"MARATHON_{flag.upper()}": flags.pop(flag) for flag in tuple(flags) if flag in secret}
     start = Start(

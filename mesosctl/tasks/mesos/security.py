@@ -15,6 +15,7 @@ from mesosctl.model import Authentication, Cluster, Host, Role, Secret
 from mesosctl.model.vault import Vault
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
+from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
 
 READ_BY = {
@@ -147,6 +148,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         "LIBPROCESS_SSL_KEY_FILE": f"{directory}/key.pem",
         **({DOWNGRADE: "true"} if cluster.moving else {}),
         **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if cluster.distribution != "bundled" else {}),
+        **(zookeeper_tls.client_variables(cluster) if cluster.distribution == "bundled" else {}),
     }
     if tls.ca:
         found |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}

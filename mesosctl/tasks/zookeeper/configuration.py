@@ -12,10 +12,11 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.tasks.common import bracketed
 from mesosctl.tasks.zookeeper import place as zookeeper_place
+from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import class_path
 from mesosctl.templates import render
 
@@ -56,7 +57,7 @@ class ProcessSettings(NamedTuple):
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
-        return _retired(facts)
+        return [*_retired(facts), *tls.removed(facts)]
     zookeeper = cluster.zookeeper
     process = ProcessSettings(
         cluster.name,
@@ -84,7 +85,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         Account(name=zookeeper.user, home=zookeeper.data_dir),
         *(folder(path) for path in dict.fromkeys(folders)),
+        *tls.files(cluster, host),
         *_zoo_cfgs(cluster, facts, present),
+        *(tls.removed(facts) if tls.phase_of(cluster) is TlsPhase.OFF else ()),
         file(f"{CONF}/java.env", render("etc/zookeeper/conf/java.env", process)),
         file(f"{CONF}/log4j.properties", render("etc/zookeeper/conf/log4j.properties", process)),
         file(f"{CONF}/logback.xml", render("etc/zookeeper/conf/logback.xml", process)),
@@ -140,6 +143,7 @@ def _zoo_cfg(cluster: Cluster, place: Mapping[str, str]) -> ZooCfgFile:
         # then, and if nobody can be spared for the quorum, the next election takes 20 seconds to come.
         "leaderConnectDelayDuringRetryMs": "500",
         **zookeeper.settings,
+        **tls.settings(cluster),
     }
     if ADDRESS in place:
         settings[ADDRESS] = place[ADDRESS]

@@ -9,15 +9,17 @@ from __future__ import annotations
 from pathlib import Path
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import Archive, Packages, Resource
 from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.zookeeper import tls
 
 TITLE = "ZooKeeper software"
 
 HOME = "/opt/zookeeper"
 PACKAGE = "libzookeeper-java"
+TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -44,9 +46,11 @@ def class_path(cluster: Cluster) -> str:
     """Java's class path: the configuration (for logging), then the server.
 
     Debian's jar names its own dependencies, but no logging back end: Debian 12 has log4j's, later releases have
-    logback's.
+    logback's. Nor does it name all parts of Netty that TLS needs.
     """
     if cluster.zookeeper.tarball:
         return f"/etc/zookeeper/conf:{HOME}/lib/*:{HOME}/*"
-    jars = ("zookeeper", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core")
+    jars = ["zookeeper", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
+    if tls.phase_of(cluster) is not TlsPhase.OFF:
+        jars += TLS_JARS
     return ":".join(["/etc/zookeeper/conf", *(f"/usr/share/java/{jar}.jar" for jar in jars)])

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
 from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
+from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.zookeeper import service as zookeeper_service
+from mesosctl.tasks.zookeeper import tls
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import open_files, running, starts_again, starts_with_host
@@ -113,6 +116,33 @@ def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
     found = mode(host, cluster)
     alone = len(cluster.with_role(Role.ZOOKEEPER)) == 1
     assert found in (("standalone", "leader") if alone else ("leader", "follower")), f"it is {found or 'not serving'}"
+
+
+def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
+    version = host.run(zookeeper_service.srvr(cluster)).stdout.partition("Zookeeper version: ")[2].partition("-")[0]
+    if tls.is_too_old(version):
+        pytest.skip(f"ZooKeeper {version} is too old for TLS")
+
+
+@check(Role.ZOOKEEPER, when=tls.is_declared)
+def test_zookeeper_requires_tls(host: Host, cluster: Cluster) -> None:
+    """zoo.cfg requires TLS of the other servers"""
+    skip_if_too_old_for_tls(host, cluster)
+    found = settings(host)
+    assert found.get("sslQuorum") == "true", "sslQuorum is off"
+    assert found.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
+
+
+@check(Role.ZOOKEEPER, when=tls.is_declared)
+def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None:
+    """The server shows its clients a valid certificate of the cluster's authority"""
+    skip_if_too_old_for_tls(host, cluster)
+    if not host.exists("openssl"):
+        pytest.skip("the host has no openssl")
+    address = endpoint(node.address, cluster.zookeeper.client_port)
+    command = "timeout 30 openssl s_client -brief -verify_return_error -CAfile %s -connect %s </dev/null"
+    answer = host.run(command, tls.TRUSTSTORE, address).stderr
+    assert "Verification: OK" in answer, f"openssl says: {' '.join(answer.splitlines()[:2]) or 'nothing'}"
 
 
 @check(Role.ZOOKEEPER, once=True, when=lambda cluster: len(cluster.with_role(Role.ZOOKEEPER)) > 1)

@@ -1,0 +1,55 @@
+"""The preflight check that says which connections to ZooKeeper a secured cluster encrypts, and why others are plain."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from mesosctl.engine.check import CheckResult, CheckSeverity
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Role, TlsPhase
+from mesosctl.tasks.zookeeper import tls
+
+PLAIN = "a password and ACLs protect the data, but connections are not encrypted and servers do not verify each other"
+
+
+def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResult]:
+    """One finding for the cluster, if it is secured and a ZooKeeper host has answered."""
+    if cluster.secure and any(host.name in facts for host in cluster.with_role(Role.ZOOKEEPER)):
+        message, fix = _judge(cluster, facts)
+        severity = CheckSeverity.WARNING if fix else CheckSeverity.OK
+        yield CheckResult(check="zookeeper-tls", host="", severity=severity, message=message, fix=fix)
+
+
+def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
+    """The message, and the fix if something is not encrypted."""
+    if own := tls.own_settings(cluster):
+        return (
+            f"mesosctl does not set up TLS for ZooKeeper, because zookeeper.settings has {', '.join(own)}",
+            "make sure that your settings encrypt the connections (docs/security.md#zookeeper)",
+        )
+    if version := tls.old_version(cluster, facts):
+        return (
+            f"ZooKeeper {version} is too old for TLS: {PLAIN}",
+            f"name {tls.OLDEST} or later in zookeeper.tarball, or let only the cluster's hosts connect (firewall)",
+        )
+    if not cluster.zookeeper.tls:
+        return f"zookeeper.tls is off: {PLAIN}", "remove the key, then run: mesosctl bootstrap"
+    servers = {
+        host.name: facts[host.name].zookeeper for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts
+    }
+    behind = [
+        name for name, its in servers.items() if (its.ours or its.serves) and tls.configured(its) < TlsPhase.REQUIRED
+    ]
+    if behind:
+        return f"ZooKeeper on {', '.join(behind)} does not require TLS of its peers yet", "run: mesosctl bootstrap"
+    port = cluster.zookeeper.client_port
+    if cluster.distribution != "bundled":
+        return (
+            "ZooKeeper's servers use TLS among themselves, but Apache Mesos cannot: a password and ACLs protect its "
+            "data, and it sends that password unencrypted",
+            f"keep the traffic to port {port} on a network that you trust",
+        )
+    return (
+        f"ZooKeeper's servers, Mesos and Marathon use TLS; port {port} also accepts clients without it, such as "
+        "frameworks on libmesos, and everyone can read who leads"
+    ), ""
