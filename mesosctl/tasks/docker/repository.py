@@ -80,6 +80,23 @@ def existing(cluster: Cluster, facts: Facts) -> list[AptSource]:
     return [item for item in facts.docker_engine.sources if (_without_scheme(item.address), item.release) == place]
 
 
+def address_and_key(cluster: Cluster, facts: Facts) -> tuple[str, str]:
+    """The repository for a host (for apt with suite and component), and the address of its key.
+
+    Docker's rpms are organised by major releases. The host's own `$releasever` would lead nowhere if the host is pinned
+    to a minor release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7 (`7Server`).
+    """
+    docker = cluster.docker
+    if facts.package_manager == "apt":
+        base = _apt_address(cluster, facts)
+        address = f"{base} {facts.os_codename} {docker.channel}"
+    else:
+        distribution = facts.os_id if facts.os_id in ("fedora", "rhel") else "centos"
+        base = f"{docker.repository.rstrip('/')}/linux/{distribution}"
+        address = f"{base}/{facts.os_version.partition('.')[0]}/$basearch/{docker.channel}"
+    return address, docker.gpg_key or f"{base}/gpg"
+
+
 def _apt_address(cluster: Cluster, facts: Facts) -> str:
     return f"{cluster.docker.repository.rstrip('/')}/linux/{'ubuntu' if facts.os_id == 'ubuntu' else 'debian'}"
 
@@ -90,7 +107,7 @@ def _without_scheme(address: str) -> str:
 
 def _apt(cluster: Cluster, facts: Facts) -> list[Resource]:
     address = _apt_address(cluster, facts)
-    key = cluster.docker.gpg_key or f"{address}/gpg"
+    _, key = address_and_key(cluster, facts)
     content = render(SOURCES[1:], AptEntry(KEY, address, facts.os_codename, cluster.docker.channel))
     return [
         Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)),
@@ -106,17 +123,8 @@ def _apt(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 def _yum(cluster: Cluster, facts: Facts) -> File:
-    """Docker's repository is organised by major releases. The host's own `$releasever` would lead nowhere if the
-    host is pinned to a minor release (`subscription-manager release --set`, /etc/dnf/vars), or on RHEL 7
-    (`7Server`)."""
-    repository = cluster.docker.repository.rstrip("/")
-    distribution = facts.os_id if facts.os_id in ("fedora", "rhel") else "centos"
-    address = f"{repository}/linux/{distribution}"
-    key = cluster.docker.gpg_key or f"{address}/gpg"
-    release = facts.os_version.partition(".")[0]
-    values = YumRepository(
-        f"{address}/{release}/$basearch/{cluster.docker.channel}", cluster.docker.channel, key, _direct(cluster)
-    )
+    address, key = address_and_key(cluster, facts)
+    values = YumRepository(address, cluster.docker.channel, key, _direct(cluster))
     return File(path=REPO, content=render(REPO[1:], values))
 
 
