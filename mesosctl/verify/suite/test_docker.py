@@ -40,6 +40,8 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
     manifest = host.file(f"{STATE_DIR}/manifest")
     if manifest.exists and "package docker-ce" not in manifest.content_string.splitlines():
         pytest.skip("mesosctl did not install the engine from there")
+    if host.file(f"{STATE_DIR}/offline").exists:
+        pytest.skip("the host is installed from a bundle")
     if not host.file("/etc/debian_version").exists:
         enabled_and_checked(host, address)
     elif cluster.docker.source == "auto":
