@@ -29,7 +29,8 @@ baseurl=http://{server}/rocky/
 gpgcheck=1
 gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
 """
-OURS = ["containerd.io", "docker-ce", "docker-ce-cli", "java-17-openjdk-headless", "python3.11", "socat"]
+ENGINE = ["container-selinux", "containerd.io", "docker-ce", "docker-ce-cli"]
+OTHERS = ["java-17-openjdk-headless", "python3.11", "socat"]
 DNF, DOCKER, SELINUX = "/etc/dnf/dnf.conf", "/etc/yum.repos.d/docker-ce.repo", "/etc/selinux/config"
 SYSCONFIG = "/etc/sysconfig/docker"
 OWN_UNIT = "/etc/systemd/system/docker.service.d/own.conf"
@@ -126,7 +127,7 @@ def test_a_wrong_key_stops_the_run(host: Cluster, before: str) -> None:
     said = host.mesosctl("bootstrap", "--yes", "--limit", "prepare,packages", expect=1).stdout
     assert "cannot install docker-ce docker-ce-cli containerd.io" in said
     assert "GPG check FAILED" in said
-    assert set(packages(host)) <= set(OURS[3:])
+    assert set(packages(host)) <= set(OTHERS)
 
 
 def test_replaced_packages_are_kept(host: Cluster, site: Site) -> None:
@@ -141,7 +142,7 @@ def test_replaced_packages_are_kept(host: Cluster, site: Site) -> None:
 
 
 def test_bootstrap_takes_everything_from_dnf_through_the_proxy(cluster: Cluster, site: Site) -> None:
-    assert packages(cluster) == OURS
+    assert packages(cluster) == ENGINE + OTHERS
     assert site.way("/rocky/") == "proxy"
     assert site.way("/docker/linux/centos/9/x86_64/stable/") == "proxy"
     assert site.way("/docker/linux/centos/gpg") == "proxy"

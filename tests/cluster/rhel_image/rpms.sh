@@ -59,10 +59,16 @@ systemctl daemon-reload || :
 [ "$1" != 0 ] || systemctl --now disable docker.service docker.socket || :
 E2
 rpm docker docker-ce-cli "$(version docker.io)" '' </dev/null
-rpm docker containerd.io "$(version containerd)" 'Requires: /bin/sh' <<'E2'
+rpm docker containerd.io "$(version containerd)" 'Requires: container-selinux, /bin/sh' <<'E2'
 %preun
 [ "$1" != 0 ] || systemctl --now disable containerd.service || :
 E2
+
+# Without content: a dependency of Docker's packages in the distribution's repository, and the time service of bundles.
+for name in container-selinux chrony; do
+	: >/tmp/$name
+	rpm rocky $name 1 'Epoch: 3' </dev/null
+done
 
 # What Docker's packages replace.
 : >/tmp/docker-engine
