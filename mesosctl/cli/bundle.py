@@ -9,14 +9,24 @@ import hashlib
 import platform
 import shutil
 import sys
+import tempfile
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 
-from mesosctl.cli.common import RunOptions, agree, inventory_option, output_option, print_document, yes_option
+from mesosctl.cli.common import (
+    RunOptions,
+    agree,
+    dry_run_option,
+    inventory_option,
+    output_option,
+    print_document,
+    yes_option,
+)
 from mesosctl.cli.display import lively
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.text import plural
@@ -49,56 +59,78 @@ def bundle() -> None:
     "systems",
     metavar="NAME:RELEASE",
     multiple=True,
-    help="Operating system of the hosts, such as debian:12. Default: ask the hosts. Repeatable.",
+    help="Operating system of the hosts, such as debian:12 or rocky:9. Default: ask the hosts. Repeatable.",
 )
 @click.option(
     "--arch",
     type=click.Choice(["x86_64", "aarch64"]),
     help="Architecture of the hosts, with --os. Default: that of this machine.",
 )
+@click.option(
+    "--repo",
+    "repo_files",
+    metavar="FILE",
+    multiple=True,
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    help="For the RHEL family: a .repo file with the distribution's repositories. Repeatable.",
+)
+@click.option(
+    "--package",
+    "packages",
+    metavar="NAME",
+    multiple=True,
+    help="Add a package that hosts have to upgrade along with the others. Repeatable.",
+)
 @click.option("--image", "images", metavar="NAME", multiple=True, help="Add a Docker image. Repeatable.")
 @click.option(
     "--app", "apps", metavar="FILE", multiple=True, help="Add the images of an app, group or pod. Repeatable."
 )
+@dry_run_option
 @yes_option
 def create(
     inventory: Path,
     file: Path | None,
     systems: tuple[str, ...],
     arch: str | None,
+    repo_files: tuple[Path, ...],
+    packages: tuple[str, ...],
     images: tuple[str, ...],
     apps: tuple[str, ...],
+    dry_run: bool,
     yes: bool,
 ) -> ExitCode:
     """Fetch all that an inventory's hosts need, and write it to one file.
 
-    These are the packages of Docker, Java, ZooKeeper and Python with all dependencies, from the distribution's signed
-    repositories; the tarballs that the inventory names; Mesos and Marathon; and Docker images. Needs apt, and a Docker
-    engine for images. If it is interrupted, run it again: it continues where it stopped.
+    These are the packages of Docker, Java, ZooKeeper and Python with all dependencies, from signed repositories; the
+    tarballs that the inventory names; Mesos and Marathon; and Docker images. Needs apt for Debian and Ubuntu, dnf and
+    createrepo_c for the RHEL family, and a Docker engine for images. If it is interrupted, run it again: it continues
+    where it stopped.
     """
     from mesosctl.cli.session import load
     from mesosctl.distribution.offline import create as creation
     from mesosctl.distribution.offline import requirements
 
     cluster = load(inventory, require_secrets=False)
-    wanted = [requirements.named(name, arch or platform.machine()) for name in dict.fromkeys(systems)]
-    if not wanted:
-        wanted = _ask_hosts(inventory)
+    named = [requirements.named(name, arch or platform.machine()) for name in systems]
+    wanted = list({system.name: system for system in named or _ask_hosts(inventory)}.values())
     requirements.refuse(cluster, wanted)
     path = file or cluster.bundle or Path(f"{cluster.name}.bundle.tar")
     if not path.absolute().parent.is_dir():
         raise RefusedError("there is no such folder", where=str(path.parent), fix="create it, or name another file")
     parts = path.with_name(f"{path.name}.parts")
-    maker = creation.BundleMaker(
-        cluster, [requirements.complete(cluster, each) for each in wanted], [*images, *_images_of(apps)], parts
-    )
+    wanted = [requirements.complete(cluster, each, packages) for each in wanted]
     begun = time.monotonic()
     ticker = Ticker()
     try:
-        maker.prepare(ticker)
+        with tempfile.TemporaryDirectory() if dry_run else nullcontext(str(parts)) as folder:
+            maker = creation.BundleMaker(cluster, wanted, [*images, *_images_of(apps)], Path(folder), repo_files)
+            maker.prepare(ticker)
         ticker.end()
         for line in _plan(maker):
             click.echo(line)
+        if dry_run:
+            click.echo(f"{path} would be written")
+            return ExitCode.CHANGES_PENDING
         agree(f"Fetch this and write {path}?", yes)
         made = creation.make(maker, path, ticker)
     except OSError as error:
@@ -187,7 +219,7 @@ def _ask_hosts(inventory: Path) -> list[TargetSystem]:
                 where=host.host,
                 fix="name the hosts' system instead, for instance: --os debian:12",
             )
-    return list({system.name: system for system in map(requirements.of_host, run.facts.values())}.values())
+    return [requirements.of_host(facts) for facts in run.facts.values()]
 
 
 def _images_of(sources: Sequence[str]) -> Iterator[str]:
@@ -215,12 +247,17 @@ def _find_images(value: Any) -> Iterator[str]:
 
 
 def _plan(maker: BundleMaker) -> Iterator[str]:
+    from mesosctl.distribution import tarball
+
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         needed = maker.downloads[system.folder]
         size = sum(each.size for each in needed)
         yield f"  {system.name}: {plural(len(needed), 'package')} to download, {size / 1e6:.0f} MB"
         yield from _components(system)
+    for each in tarball.declared(maker.cluster):
+        if each.tarball.is_remote:
+            yield f"  tarball of {each.location}"
     for name in maker.images:
         yield f"  image {name}"
 

@@ -1,8 +1,8 @@
 """Installs from a bundle on hosts that reach no package source.
 
 A look at each host tells which of the bundle's packages and images it needs. These are uploaded, and become a package
-source of apt that is the only one for this run; the host's own sources stay as they are. Afterwards the uploaded files
-are deleted. See `mesosctl.distribution.offline`.
+source of apt or dnf that is the only one for this run; the host's own sources stay as they are. Afterwards the uploaded
+files are deleted. See `mesosctl.distribution.offline`.
 """
 
 from __future__ import annotations
@@ -19,8 +19,8 @@ from pathlib import Path
 from shlex import quote
 
 from mesosctl.distribution import bundled, tarball
-from mesosctl.distribution.offline import contents, requirements
-from mesosctl.distribution.offline.contents import INDEX, BundledImage, OfflineBundle, TargetSystem
+from mesosctl.distribution.offline import contents, dnf, requirements
+from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.images import LAYERS
 from mesosctl.engine import removals
 from mesosctl.engine.check import CheckResult, CheckSeverity
@@ -32,7 +32,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.program import STATE_DIR
-from mesosctl.resources.types import Command, Delivery, Packages, Resource, SentFile
+from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
+from mesosctl.tasks import apt_key
 from mesosctl.tasks.docker.repository import source as docker_source
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 from mesosctl.tasks.zookeeper.package import archive_file
@@ -79,6 +80,8 @@ class BundleSource:
         """Systems of hosts that the bundle is not for."""
         self._need_mirror: set[str] = set()
         """Hosts with a system that no bundle is for."""
+        self._conflicts = False
+        """Whether dependencies cannot be resolved on a host."""
         self._verified: set[str] = set()
 
     @cached_property
@@ -87,7 +90,7 @@ class BundleSource:
 
     @cached_property
     def _indices(self) -> dict[str, _Index]:
-        self._verify(f"{system.folder}/{INDEX}" for system in self.bundle.manifest.systems)
+        self._verify(f"{system.folder}/{system.index}" for system in self.bundle.manifest.systems)
         return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
 
     def provide_tarballs(self, cluster: Cluster) -> None:
@@ -122,6 +125,7 @@ class BundleSource:
         A host that fails drops out of the run. Raises RefusedError for a damaged bundle.
         """
         self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
+        self._conflicts = False
         installs = removals.SOFTWARE.name in (step.stage.name for step in steps)
         wanted = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
         if not installs and not any(wanted.values()):
@@ -129,10 +133,10 @@ class BundleSource:
 
         def work(host: Host) -> None:
             facts = run.facts[host.name]
-            system = self.bundle.system(f"{facts.os_id}:{facts.os_version}", facts.architecture)
-            if not system:
-                other = requirements.of_host(facts)
-                if facts.os_id not in requirements.DISTRIBUTIONS:
+            other = requirements.of_host(facts)
+            system = self.bundle.system(other.os, other.architecture)
+            if not system or system.manager != other.manager:
+                if not requirements.is_supported(other):
                     self.problems[host.name] = [f"there are no bundles for {other.name}"]
                     self._need_mirror.add(host.name)
                     return
@@ -176,6 +180,7 @@ class BundleSource:
     ) -> str:
         names = dict.fromkeys(name for _, item in wanted for name in item.names)
         look = {
+            "manager": system.manager,
             "index": self._indices[system.folder].packed,
             "names": "\n".join(" ".join(item.names) for _, item in wanted),
             "images": "\n".join(f"{image.name} {image.layers}" for image in images),
@@ -185,28 +190,26 @@ class BundleSource:
         return (
             script("offline.sh", {})
             + script("offline_look.sh", look)
-            + script("removals.sh", {"manager": "apt", "names": " ".join(names)})
+            + script("removals.sh", {"manager": system.manager, "names": " ".join(names)})
         )
 
     def _read(
         self, host: Host, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], answer: PrintedValues
     ) -> None:
-        index = self._indices[system.folder]
-        missing = {name for names in answer.all("missing") for name in names.split()}
+        files, unknown = self._indices[system.folder].resolve(answer)
         lacking = {
-            title: absent
-            for title, item in wanted
-            if (absent := [name for name in item.names if name in missing and name not in index.files])
+            title: absent for title, item in wanted if (absent := [name for name in item.names if name in unknown])
         }
-        errors = [*answer.all("conflict"), *answer.all("error")]
+        errors = list(dict.fromkeys([*answer.all("conflict"), *answer.all("error")]))
         if lacking:
             self.problems[host.name] = [f"it lacks {' '.join(names)} ({title})" for title, names in lacking.items()]
         elif errors:
             self.problems[host.name] = [f"its packages do not fit those on the host: {'; '.join(errors[:3])}"]
+            self._conflicts |= bool(answer.all("conflict"))
         images = {image.name: image for image in self.bundle.manifest.images}
         self.needs[host.name] = HostNeeds(
             system,
-            [index.files[name] for name in dict.fromkeys(answer.all("package")) if name in index.files],
+            files,
             [images[name] for name in answer.all("image")],
             there=frozenset(answer.all("there")),
         )
@@ -233,8 +236,12 @@ class BundleSource:
         told = "\n".join(["the bundle does not fit the hosts; nothing was changed:", *(f"  - {it}" for it in problems)])
         if self._need_mirror:
             return RefusedError(told, where=str(self._path), fix=MIRROR)
-        systems = dict.fromkeys(system.os for system in (*manifest.systems, *self._other_systems.values()))
-        named = "".join(f" --os {name}" for name in systems)
+        systems = (*manifest.systems, *self._other_systems.values())
+        options = [f" --os {system.os}" for system in systems]
+        options += [" --repo FILE" for system in systems if system.manager == "dnf"]
+        options += [f" --package {name}" for each in systems for name in each.components.get(requirements.EXTRA, ())]
+        named = "".join(dict.fromkeys(options))
+        hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
         missing = {system.architecture for system in self._other_systems.values()}
         missing -= {system.architecture for system in manifest.systems}
         architecture = "".join(f" --arch {name}" for name in sorted(missing))
@@ -242,7 +249,7 @@ class BundleSource:
         return RefusedError(
             told,
             where=str(self._path),
-            fix="make another one on a machine with internet:\n"
+            fix=f"make another one on a machine with internet{hint}:\n"
             f"    mesosctl bundle create INVENTORY{named}{architecture}{images} -o {self._path.name}",
         )
 
@@ -258,6 +265,7 @@ class BundleSource:
         what = [plural(len(needs.packages), "package")] if needs.packages else []
         what += [plural(len(needs.images), "image")] if needs.images else []
         values = {
+            "manager": needs.system.manager,
             "source": SOURCE,
             "archives": f"{UPLOADS}/*.tar",
             "sums": sums,
@@ -311,25 +319,48 @@ class _Index:
     """The index of a system's packages."""
 
     def __init__(self, bundle: OfflineBundle, system: TargetSystem) -> None:
-        with bundle.open(f"{system.folder}/{INDEX}") as content:
+        with bundle.open(f"{system.folder}/{system.index}") as content:
             self._text = content.read()
+        self._system, self._members = system, bundle.manifest.files
 
     @cached_property
     def packed(self) -> str:
         """As `package_source` of offline.sh takes it."""
         return base64.b64encode(gzip.compress(self._text, mtime=0)).decode()
 
+    def resolve(self, answer: PrintedValues) -> tuple[list[str], set[str]]:
+        """The files that a host's package manager would install, and the packages that it lacks and cannot find."""
+        if self._system.manager == "dnf":
+            table = "\n".join(answer.all("table"))
+            rpms = {each.file for each in dnf.transaction(table)}  # also those that would be removed
+            files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
+            return files, set(answer.all("unknown"))
+        missing = {name for names in answer.all("missing") for name in names.split()}
+        files = [file for name in dict.fromkeys(answer.all("package")) for file in self._debs.get(name, ())]
+        return files, missing - self._debs.keys()
+
     @cached_property
-    def files(self) -> dict[str, str]:
-        """The file of each package, by the package's name."""
-        found = re.findall(r"^Package: (\S+)$.*?^Filename: \./(\S+)$", self._text.decode(), re.MULTILINE | re.DOTALL)
-        return dict(found)
+    def _debs(self) -> dict[str, list[str]]:
+        """The files of each package, by `NAME` and by `NAME=VERSION`."""
+        found: dict[str, list[str]] = {}
+        entry = r"^Package: (\S+)\nVersion: (\S+)$.*?^Filename: \./(\S+)$"
+        for name, version, file in re.findall(entry, self._text.decode(), re.MULTILINE | re.DOTALL):
+            found.setdefault(name, []).append(file)
+            found[f"{name}={version}"] = [file]
+        return found
 
 
 def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """The resources of a step, its packages from the bundle."""
-    found = step.resources(cluster, host, facts)
-    return [replace(item, apt_conf=f"{SOURCE}/apt.conf") if isinstance(item, Packages) else item for item in found]
+    found = (item for item in step.resources(cluster, host, facts) if not _adds_repository(item))
+    return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in found]
+
+
+def _adds_repository(item: Resource) -> bool:
+    """Whether a resource gives the host a repository or fetches its key. The host could reach neither."""
+    if isinstance(item, File):
+        return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))
+    return isinstance(item, Command) and apt_key.FOLDER in item.check
 
 
 def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:

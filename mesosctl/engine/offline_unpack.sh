@@ -1,6 +1,6 @@
-# Takes the parts of a bundle out of the archives that were sent, and makes the packages a source of apt; run by offline.py.
+# Takes the parts of a bundle out of the archives that were sent, and makes the packages a package source; run by offline.py.
 # The head of the program sets source (the folder), archives (a pattern), sums (of all parts), index ("" without packages),
-# mark and state (what tells that this is done).
+# manager, mark and state (what tells that this is done).
 rm -f "$source/complete"
 mkdir -p "$source" || exit 1
 for _archive in $archives; do
@@ -13,7 +13,7 @@ if ! (cd "$source" && printf %s "$sums" | sha256sum --check --quiet); then
 	exit 1
 fi
 if [ -n "$index" ]; then
-	package_source "$source" "$index" && : >"$mark" || exit 1
+	package_source "$manager" "$source" "$index" && : >"$mark" || exit 1
 fi
 # shellcheck disable=SC2086
 rm -f $archives

@@ -1,5 +1,16 @@
-# OS packages. A part of the prelude: see prelude.sh. The variable apt_conf may name a configuration of apt with another
-# package source than the host's own.
+# OS packages. A part of the prelude: see prelude.sh. The variable local_source may name the folder of a package source
+# that is used instead of the host's own (engine/offline.sh).
+
+# source_options MANAGER: prints the options that select local_source. Red Hat's plugins would call their servers, and
+# rewrite redhat.repo.
+source_options() {
+	[ -n "${local_source:-}" ] || return 0
+	case $1 in
+	apt) echo "-c $local_source/apt.conf" ;;
+	*) echo "--setopt=reposdir=$local_source --setopt=cachedir=$local_source/cache --repo=mesosctl-bundle" \
+		--setopt=install_weak_deps=0 --disableplugin=subscription-manager,product-id,amazon-id ;;
+	esac
+}
 
 # missing MANAGER NAMES: prints those packages that are not installed. With rpm, what another package provides is there.
 missing() {
@@ -19,10 +30,10 @@ manage() {
 	shift
 	case $_manager in
 	apt)
-		DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 timeout "$limit" apt-get ${apt_conf:+-c "$apt_conf"} -y -q \
+		DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 timeout "$limit" apt-get $(source_options apt) -y -q \
 			-o Dpkg::Options::=--force-confdef -o Dpkg::Options::=--force-confold "$@"
 		;;
-	*) timeout "$limit" "$_manager" -y -q --setopt=exit_on_lock=1 "$@" ;;
+	*) timeout "$limit" "$_manager" $(source_options "$_manager") -y -q --setopt=exit_on_lock=1 "$@" ;;
 	esac
 }
 
@@ -30,10 +41,10 @@ manage() {
 # Changes nothing and fetches nothing. Fails if the package manager cannot tell.
 removals() {
 	case $1 in
-	apt) _told=$(apt-get ${apt_conf:+-c "$apt_conf"} -s -q "$2" --no-install-recommends $3 2>&1) || return 1 ;;
+	apt) _told=$(apt-get $(source_options apt) -s -q "$2" --no-install-recommends $3 2>&1) || return 1 ;;
 	*)
 		# it waits for another one that is at work
-		_told=$(timeout 120 "$1" -C --assumeno "$2" $3 2>&1)
+		_told=$(timeout 120 "$1" $(source_options "$1") -C --assumeno "$2" $3 2>&1)
 		case $_told in *"Transaction Summary"*) ;; *) return 1 ;; esac
 		;;
 	esac
@@ -110,7 +121,7 @@ packages() {
 	_fresh=1 _warned=
 	if [ "$2" = apt ]; then
 		mend "$1"
-		if [ -n "${apt_conf:-}" ]; then
+		if [ -n "${local_source:-}" ]; then
 			: # its lists are there
 		elif [ -e $S/dirty/apt-lists ] || [ -z "$(ls /var/lib/apt/lists/*Packages* 2>/dev/null)" ]; then
 			apt_update "$1"

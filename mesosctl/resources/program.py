@@ -290,7 +290,7 @@ def _(item: Account, index: int) -> str:
 
 @_set.register
 def _(item: Packages, index: int) -> str:
-    local = f"apt_conf={_q(item.apt_conf)}; " if item.apt_conf else ""
+    local = f"local_source={_q(item.local_source)}; " if item.local_source else ""
     words = _words(item.manager, " ".join(item.names), " ".join(item.may_remove), _services(item))
     return f"{_exports(item)}{local}packages {index} {words}"
 

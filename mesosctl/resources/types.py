@@ -144,8 +144,8 @@ class Packages(Resource):
     """Environment for the package manager; it does not read profile.d."""
     may_remove: tuple[str, ...] = ()
     """Packages that may be removed for them. An installation that would remove any other fails."""
-    apt_conf: str = ""
-    """Configuration of apt on the host that names a package source to be used instead of the host's own."""
+    local_source: str = ""
+    """A folder on the host with a package source to be used instead of the host's own."""
 
     @property
     def id(self) -> str:

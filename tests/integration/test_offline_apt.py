@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 import base64
-import functools
 import gzip
-import hashlib
 import subprocess
-import threading
 from collections.abc import Iterator
-from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
@@ -18,55 +14,22 @@ from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.apt import AptRoot
 from mesosctl.engine.probe import script
 from mesosctl.errors import MesosctlError
+from tests.repositories import deb, served, sign_debs
 
 DIRECT = 'Acquire::http::Proxy "DIRECT";\n'
 SYSTEM = requirements.named("debian:12", "x86_64")
 
 
-def package(folder: Path, name: str, version: str, depends: str = "") -> None:
-    """A package without content."""
-    control = folder / name / "DEBIAN/control"
-    control.parent.mkdir(parents=True)
-    text = f"Package: {name}\nVersion: {version}\nArchitecture: all\nMaintainer: test <test@example.org>\n"
-    control.write_text(f"{text}{f'Depends: {depends}' if depends else 'Section: misc'}\nDescription: test\n")
-    subprocess.run(["dpkg-deb", "--build", folder / name, folder / "repository"], check=True, capture_output=True)
-
-
-def sign(home: Path, repository: Path) -> Path:
-    """Writes a repository's index and signs it. Returns the keyring."""
-    entries = []
-    for path in sorted(repository.glob("*.deb")):
-        control = subprocess.run(["dpkg-deb", "-f", path], capture_output=True, text=True, check=True).stdout
-        digest = hashlib.sha256(path.read_bytes()).hexdigest()
-        entries.append(f"{control}Filename: ./{path.name}\nSize: {path.stat().st_size}\nSHA256: {digest}\n")
-    index = "\n".join(entries).encode()
-    (repository / "Packages").write_bytes(index)
-    release = (
-        f"Date: Mon, 04 May 2026 10:00:00 UTC\nSHA256:\n {hashlib.sha256(index).hexdigest()} {len(index)} Packages\n"
-    )
-    home.mkdir(mode=0o700)
-    gpg = ["gpg", "--homedir", home, "--batch", "--yes", "--passphrase", "", "--pinentry-mode", "loopback"]
-    subprocess.run([*gpg, "--quick-generate-key", "test", "ed25519", "sign"], check=True, capture_output=True)
-    clear = [*gpg, "--clearsign", "--output", repository / "InRelease"]
-    subprocess.run(clear, input=release.encode(), check=True, capture_output=True)
-    subprocess.run([*gpg, "--output", home / "keys.gpg", "--export"], check=True, capture_output=True)
-    subprocess.run(["gpgconf", "--homedir", home, "--kill", "all"], check=True, capture_output=True)
-    return home / "keys.gpg"
-
-
 @pytest.fixture
 def source(tmp_path: Path) -> Iterator[str]:
     """A sources.list for a signed repository with the packages app, lib and other; app needs lib."""
-    (tmp_path / "repository").mkdir()
-    package(tmp_path, "app", "1:2.0", "lib (>= 1)")
-    package(tmp_path, "lib", "1.5")
-    package(tmp_path, "other", "1")
-    keys = sign(tmp_path / "keys", tmp_path / "repository")
-    handler = functools.partial(SimpleHTTPRequestHandler, directory=str(tmp_path / "repository"))
-    with ThreadingHTTPServer(("127.0.0.1", 0), handler) as running:
-        threading.Thread(target=running.serve_forever, daemon=True).start()
-        yield f"deb [signed-by={keys}] http://127.0.0.1:{running.server_port} ./\n"
-        running.shutdown()
+    repository = tmp_path / "repository"
+    deb(repository, "app", "1:2.0", "lib (>= 1)")
+    deb(repository, "lib", "1.5")
+    deb(repository, "other", "1")
+    sign_debs(repository)
+    with served(repository) as address:
+        yield f"deb [signed-by={repository}/key.gpg] {address} ./\n"
 
 
 def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> None:
@@ -84,7 +47,7 @@ def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> N
     for name, path in files.items():
         (place / name).write_bytes(path.read_bytes())
     index = base64.b64encode(gzip.compress(files["Packages"].read_bytes())).decode()
-    program = script("offline.sh", {"folder": str(place), "index": index}) + 'package_source "$folder" "$index"\n'
+    program = script("offline.sh", {"folder": str(place), "index": index}) + 'package_source apt "$folder" "$index"\n'
     subprocess.run(["sh", "-e"], input=program, text=True, check=True, capture_output=True)
     install = ["apt-get", "-c", place / "apt.conf", "--simulate", "install", "app"]
     told = subprocess.run(install, text=True, check=True, capture_output=True).stdout

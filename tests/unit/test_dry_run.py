@@ -29,7 +29,7 @@ READS = {
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
     *("status", "validate", "verify"),
 }
-LOCAL = {"bundle create", "init", "render"}
+LOCAL = {"init", "render"}
 """These write new files that the user names."""
 THROW_AWAY = ("dev", "lab")
 """Clusters and hosts on this machine, made to be removed."""

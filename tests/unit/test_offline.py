@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 import tarfile
 from dataclasses import replace
 from pathlib import Path
@@ -29,6 +30,7 @@ from mesosctl.resources.types import Delivery, Packages
 from mesosctl.tasks import Stage
 
 SYSTEM = requirements.named("debian:12", "x86_64")
+ROCKY = requirements.named("rocky:9", "x86_64")
 STEPS = steps_for(Limit(hosts=(), stages=None))
 INDEX = "Package: b\nVersion: 1\nFilename: ./b_1_all.deb\n\nPackage: a\nVersion: 2\nFilename: ./a_2_all.deb\n"
 
@@ -92,9 +94,15 @@ class TestTheFile:
             contents.read(tmp_path / "x")
 
     def test_a_later_format(self, made: OfflineBundle) -> None:
-        made.path.write_bytes(made.path.read_bytes().replace(b'"format": 1', b'"format": 2', 1))
-        with pytest.raises(RefusedError, match="format 2"):
+        made.path.write_bytes(made.path.read_bytes().replace(b'"format": 1', b'"format": 3', 1))
+        with pytest.raises(RefusedError, match="format 3"):
             contents.read(made.path)
+
+    def test_a_bundle_from_before_dnf_was_supported(self, made: OfflineBundle) -> None:
+        data, count = re.subn(rb',\s+"manager": "apt"', lambda found: b" " * len(found[0]), made.path.read_bytes())
+        assert count == 1
+        made.path.write_bytes(data)
+        assert contents.read(made.path).manifest == made.manifest
 
     def test_nothing_half_written_stays(self, tmp_path: Path) -> None:
         manifest = BundleManifest("", "", "demo")
@@ -120,9 +128,9 @@ class TestRequirements:
     @pytest.mark.parametrize(
         ("changes", "system", "why"),
         [
-            ({}, TargetSystem("rocky:9", "", "x86_64", ""), "no bundles for rocky:9"),
-            ({"docker": DockerSettings(source="docker")}, SYSTEM, "docker.source"),
-            ({"distribution": MesosPackages(("mesos",), "https://mirror.example x main")}, SYSTEM, "repository"),
+            ({}, ROCKY, "zookeeper.tarball"),
+            ({"docker": DockerSettings(source="os"), "hosts": cluster().hosts[1:]}, ROCKY, "docker.source"),
+            ({"distribution": MesosPackages(("mesos",), "https://mirror.example x main")}, SYSTEM, "gpg_key"),
         ],
     )
     def test_what_no_bundle_can_have_is_refused(self, changes: dict[str, Any], system: TargetSystem, why: str) -> None:
@@ -218,7 +226,7 @@ class TestOnAHost:
         parts, software, images = BundleSource(made.path).steps([step])
         (found,) = software.resources(cluster(), cluster().hosts[0], requirements.fresh(SYSTEM))
         assert isinstance(found, Packages)
-        assert found.apt_conf == "/var/lib/mesosctl/source/apt.conf"
+        assert found.local_source == "/var/lib/mesosctl/source"
         assert (parts.stage.name, images.stage.name) == ("bundle", "images")
 
     @pytest.mark.parametrize(
@@ -244,9 +252,28 @@ class TestOnAHost:
         error = CheckResult(check="package-source", host="h2", severity=CheckSeverity.ERROR, message="unreachable")
         assert source.finding(error).severity is CheckSeverity.ERROR
 
+    @pytest.mark.parametrize(
+        ("system", "address", "dropped"),
+        [(SYSTEM, "debian bookworm stable", 4), (ROCKY, "centos/9/$basearch/stable", 2)],
+    )
+    def test_repositories_go_into_the_bundle_instead(self, system: TargetSystem, address: str, dropped: int) -> None:
+        mesos = MesosPackages(("mesos",), "https://mirror.example", "https://mirror.example/key")
+        wanted = cluster(docker=DockerSettings(source="docker"), distribution=mesos)
+        assert [each.address for each in requirements.repositories(wanted, system)] == [
+            f"{wanted.docker.repository}/linux/{address}",
+            mesos.repository,
+        ]
+        [step] = [each for each in STEPS if each.stage.name == "packages"]
+        online, offline = (
+            {item.id for item in each.resources(wanted, wanted.host("h2"), requirements.fresh(system))}
+            for each in (step, BundleSource(Path()).steps([step])[1])
+        )
+        assert len(online - offline) == dropped
+        assert not [name for name in offline if re.search(r"signing key|\.list$|\.repo$", name)]
+
     def test_a_host_that_no_bundle_is_for(self, made: OfflineBundle, monkeypatch: pytest.MonkeyPatch) -> None:
-        source, rocky = BundleSource(made.path), TargetSystem("rocky:9.4", "", "x86_64", "glibc 2.34")
-        with pytest.raises(RefusedError, match=r"h2: there are no bundles for rocky:9\.4 x86_64") as refused:
+        source, rocky = BundleSource(made.path), TargetSystem("rocky:8", "", "x86_64", "", manager="dnf")
+        with pytest.raises(RefusedError, match=r"h2: there are no bundles for rocky:8 x86_64") as refused:
             source.gather_packages(cast(Any, Looked(monkeypatch, "h2", system=rocky)), STEPS)
         assert "a mirror" in str(refused.value)
         error = CheckResult(check="package-source", host="h2", severity=CheckSeverity.ERROR, message="unreachable")

@@ -1,29 +1,23 @@
 """Debian's and Ubuntu's packages with all that they depend on, fetched and verified by apt.
 
-apt works in a root of its own, in which nothing is installed: so it finds every dependency, for any release, and this
-machine's own packages and lists stay untouched. It accepts only what the distribution's keys have signed. See
-apt.conf(5), sources.list(5) and deb822(5).
+apt accepts only what the keys of the repositories have signed. See apt.conf(5), sources.list(5) and deb822(5).
 """
 
 from __future__ import annotations
 
 import hashlib
-import os
 import re
 import shutil
-import subprocess
-import time
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from pathlib import Path
-from typing import NamedTuple
 from urllib.parse import unquote
 
 from mesosctl.distribution import debian
-from mesosctl.distribution.offline.contents import INDEX, TargetSystem
+from mesosctl.distribution.offline.contents import TargetSystem
+from mesosctl.distribution.offline.root import ARCHITECTURES, Download, PackageRoot, Progress, SignedRepository
 from mesosctl.errors import MesosctlError, RefusedError
 
-ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}
-"""Debian's names of architectures, by those of `uname -m`."""
+APT = ("apt-get", "-q", "-y")
 COMPONENTS = {"debian": "main", "ubuntu": "main universe"}
 KEYRINGS = {
     "debian": Path("/usr/share/keyrings/debian-archive-keyring.gpg"),
@@ -61,41 +55,34 @@ Acquire::Languages "none";
 Acquire::Retries "3";
 {settings}"""
 
-Progress = Callable[[int], None]
-"""Called with the number of bytes that have arrived."""
 
+class AptRoot(PackageRoot):
+    """An apt with the package source of a system, and the repositories of the inventory."""
 
-class Download(NamedTuple):
-    """A package that apt would fetch."""
-
-    file: str
-    size: int
-
-
-class AptRoot:
-    """An apt with the package source of a system. What it has fetched stays in its folder, until that is removed."""
-
-    def __init__(self, folder: Path, system: TargetSystem, source: str | None = None, settings: str = "") -> None:
-        """`source`: the content of a sources.list, instead of this machine's mirrors. Raises RefusedError."""
-        if system.architecture not in ARCHITECTURES:
-            raise RefusedError(
-                f"there are no bundles for {system.architecture}", fix=f"use {' or '.join(ARCHITECTURES)}"
-            )
+    def __init__(
+        self,
+        folder: Path,
+        system: TargetSystem,
+        source: str | None = None,
+        settings: str = "",
+        others: Sequence[SignedRepository] = (),
+    ) -> None:
+        """`source`: the content of a sources.list, instead of this machine's mirrors."""
+        super().__init__(folder, system)
         if not shutil.which("apt-get"):
             raise RefusedError(
                 "packages for a bundle are fetched by apt, and this machine has none",
                 fix="run this on a machine or in a container with Debian or Ubuntu",
             )
-        self._root = folder.absolute()
-        self._system = system
+        self._source, self._others = source or sources_list(system), others
         self._archives = self._root / "var/cache/apt/archives"
         for path in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg"):
             (self._root / path).mkdir(parents=True, exist_ok=True)
         (self._archives / "partial").mkdir(parents=True, exist_ok=True)
         (self._root / "var/lib/dpkg/status").touch()
-        (self._root / "etc/apt/sources.list").write_text(source or sources_list(system))
-        self._configuration = self._root / "apt.conf"
-        self._configuration.write_text(
+        configuration = self._root / "apt.conf"
+        self._environment["APT_CONFIG"] = str(configuration)
+        configuration.write_text(
             CONFIGURATION.format(
                 root=self._root,
                 architecture=ARCHITECTURES[system.architecture],
@@ -104,41 +91,23 @@ class AptRoot:
         )
 
     def update(self) -> None:
-        """Fetch the package lists. Raises MesosctlError."""
-        self._apt("update", fix="check the mirrors and the proxy of this machine's apt, then run this again")
+        others = "".join(f"deb [signed-by={self._key(each)}] {each.address}\n" for each in self._others)
+        (self._root / "etc/apt/sources.list").write_text(self._source + others)
+        also = ", and the inventory's repositories and their keys" if others else ""
+        fix = f"check the mirrors and the proxy of this machine's apt{also}, then run this again"
+        self._output([*APT, "update"], fix=fix)
 
-    def needed(self, packages: Iterable[str]) -> set[Download]:
-        """Packages with all dependencies, as far as they are not here yet. Raises MesosctlError."""
-        told = self._apt("--print-uris", "install", *packages, fix="are these the right names for this release?")
+    def needed(self, packages: Sequence[str]) -> set[Download]:
+        fix = "are these the right names for this release?"
+        told = self._output([*APT, "--print-uris", "install", *packages], fix=fix)
         found = re.findall(r"^'[^']+' (\S+) (\d+)\b", told, re.MULTILINE)
         here = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
         return {Download(file, int(size)) for file, size in found if here.get(file) != int(size)}
 
-    def fetch(self, packages: Iterable[str], progress: Progress) -> None:
-        """Download packages with all dependencies. Raises MesosctlError."""
-        log = self._root / "download.log"
-        with log.open("w") as output:
-            command = self._command("--download-only", "install", *packages)
-            process = subprocess.Popen(
-                command, env=self._environment(), stdin=subprocess.DEVNULL, stdout=output, stderr=output
-            )
-            try:
-                while process.poll() is None:
-                    progress(self.arrived())
-                    time.sleep(0.2)
-            except BaseException:
-                process.terminate()
-                process.wait()
-                raise
-        progress(self.arrived())
-        if process.returncode:
-            raise self._failure(log.read_text(), "run this again: it continues where it stopped")
+    def fetch(self, packages: Sequence[str], progress: Progress) -> None:
+        self._download([*APT, "--download-only", "install", *packages], progress)
 
     def index(self) -> dict[str, Path]:
-        """The files of a flat repository of all packages that were fetched, by their names in it.
-
-        Raises MesosctlError if a file is not what the distribution has signed.
-        """
         found: dict[str, Path] = {}
         entries = []
         paths = sorted(self._archives.glob("*.deb"))
@@ -156,14 +125,14 @@ class AptRoot:
             found[name] = path
             fields = "".join(f"{field}: {record[field]}\n" for field in FIELDS if field in record)
             entries.append(f"{fields}Filename: ./{name}\nSize: {path.stat().st_size}\nSHA256: {digest}\n")
-        index = self._root / INDEX
+        index = self._root / self._system.index
         index.write_text("\n".join(entries))
-        return {INDEX: index, **found}
+        return {index.name: index, **found}
 
     def _records(self, paths: Sequence[Path]) -> dict[tuple[str, str], dict[str, str]]:
         """The fields of packages in the signed lists, by package and version. Outdated ones are missing."""
         names = [f"{name}={version}" for name, version in map(_identity, paths)]
-        told = subprocess.run(["apt-cache", "show", *names], env=self._environment(), capture_output=True, text=True)
+        told = self._run(["apt-cache", "show", *names])
         found = {}
         for stanza in told.stdout.split("\n\n"):
             record = dict(re.findall(r"^([A-Za-z0-9-]+): (.*)$", stanza, re.MULTILINE))
@@ -171,35 +140,22 @@ class AptRoot:
                 found[record["Package"], record["Version"]] = record
         return found
 
-    def arrived(self) -> int:
-        """Bytes of packages that are here."""
-        size = 0
-        for path in [*self._archives.glob("*.deb"), *(self._archives / "partial").iterdir()]:
-            try:
-                size += path.stat().st_size
-            except FileNotFoundError:  # apt has just moved it
-                continue
-        return size
-
-    def _apt(self, *arguments: str, fix: str) -> str:
-        done = subprocess.run(
-            self._command(*arguments), env=self._environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True
+    def _key(self, repository: SignedRepository) -> Path:
+        """Download a repository's key. apt tells by the file's ending whether it is text."""
+        path = self._root / f"{repository.name}.key"
+        path.unlink(missing_ok=True)
+        self._output(
+            ["/usr/lib/apt/apt-helper", "download-file", repository.key, str(path)],
+            fix=f"check the address of the key, or set {repository.name}.gpg_key",
         )
-        if done.returncode:
-            raise self._failure(done.stderr + done.stdout, fix)
-        return done.stdout
+        return path.replace(path.with_suffix(".asc" if b"PGP PUBLIC KEY BLOCK" in path.read_bytes() else ".gpg"))
 
-    def _command(self, *arguments: str) -> list[str]:
-        return ["apt-get", "-q", "-y", *arguments]
+    def _downloads(self) -> Iterable[Path]:
+        return [*self._archives.glob("*.deb"), *(self._archives / "partial").iterdir()]
 
-    def _environment(self) -> dict[str, str]:
-        return {**os.environ, "APT_CONFIG": str(self._configuration), "LC_ALL": "C"}
-
-    def _failure(self, said: str, fix: str) -> MesosctlError:
-        errors = re.findall(r"^(?:E|W): (.+)$|^( \S+ : .+)$", said, re.MULTILINE)
-        reasons = dict.fromkeys((first or second).strip() for first, second in errors)
-        text = "\n  ".join(list(reasons)[:5]) or said.strip()[-500:]
-        return MesosctlError(f"apt cannot get the packages:\n  {text}", where=self._system.name, fix=fix)
+    def _reasons(self, output: str) -> Iterable[str]:
+        errors = re.findall(r"^(?:E|W): (.+)$|^( \S+ : .+)$", output, re.MULTILINE)
+        return (first or second for first, second in errors)
 
 
 def _identity(path: Path) -> tuple[str, str]:

@@ -3,6 +3,8 @@
     manifest.json                        SHA-256 and size of every other member, and what it is for
     packages/debian-12-x86_64/Packages   index of a flat apt repository
     packages/debian-12-x86_64/*.deb
+    packages/rocky-9-x86_64/index.tar    the folder repodata of a dnf repository, with the signing keys
+    packages/rocky-9-x86_64/*.rpm
     runtime/*.tar.gz                     the bundled Mesos for the Python of an operating system
     tarballs/SHA256                      tarballs that the inventory names by an address
     images/*.tar.gz                      Docker images
@@ -25,9 +27,10 @@ import msgspec
 
 from mesosctl.errors import MesosctlError, RefusedError
 
-FORMAT = 1
+FORMATS = {"apt": 1, "dnf": 2}
+"""The first format that can hold the packages of each manager. A bundle gets the lowest format that it can have."""
 MANIFEST = "manifest.json"
-INDEX = "Packages"
+INDICES = {"apt": "Packages", "dnf": "index.tar"}
 CHUNK = 1 << 20
 
 
@@ -40,7 +43,7 @@ class TargetSystem(msgspec.Struct, frozen=True):
     """An operating system, as a bundle has packages for it."""
 
     os: str
-    """`debian:12`"""
+    """`debian:12`, or `rocky:9` for all of its minor releases."""
     codename: str
     architecture: str
     """As in `uname -m`."""
@@ -48,6 +51,12 @@ class TargetSystem(msgspec.Struct, frozen=True):
     """The oldest C library of its hosts: `glibc 2.36`."""
     components: dict[str, tuple[str, ...]] = {}
     """The packages that components ask for, by the component's title. Their dependencies are in the bundle, too."""
+    manager: str = "apt"
+
+    @property
+    def index(self) -> str:
+        """The name of the packages' index in `folder`."""
+        return INDICES[self.manager]
 
     @property
     def name(self) -> str:
@@ -89,7 +98,7 @@ class BundleManifest(msgspec.Struct, frozen=True):
     images: tuple[BundledImage, ...] = ()
     files: dict[str, BundledFile] = {}
     """By their path in the bundle."""
-    format: int = FORMAT
+    format: int = 1
 
 
 class FormatOnly(msgspec.Struct, frozen=True):
@@ -196,9 +205,9 @@ def read(path: Path) -> OfflineBundle:
 def _manifest(data: bytes, path: Path) -> BundleManifest:
     try:
         found = msgspec.json.decode(data, type=FormatOnly).format
-        if found != FORMAT:
+        if found not in FORMATS.values():
             raise RefusedError(
-                f"is a bundle of format {found}, and this release of mesosctl reads format {FORMAT}",
+                f"is a bundle of format {found}, and this release of mesosctl reads up to {max(FORMATS.values())}",
                 where=str(path),
                 fix="use the release of mesosctl that made it, or make another one",
             )

@@ -14,8 +14,9 @@ from pathlib import Path
 from mesosctl import __version__
 from mesosctl.distribution import bundled, tarball
 from mesosctl.distribution.offline import images, requirements
-from mesosctl.distribution.offline.apt import ARCHITECTURES, AptRoot, Download
+from mesosctl.distribution.offline.apt import AptRoot
 from mesosctl.distribution.offline.contents import (
+    FORMATS,
     BundledImage,
     BundledRuntime,
     BundleManifest,
@@ -23,6 +24,8 @@ from mesosctl.distribution.offline.contents import (
     TargetSystem,
     write,
 )
+from mesosctl.distribution.offline.dnf import DnfRoot
+from mesosctl.distribution.offline.root import ARCHITECTURES, Download, PackageRoot
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Platform
@@ -41,20 +44,23 @@ class BundleMaker:
     images: Sequence[str]
     folder: Path
     """Where the parts are kept until the file is written."""
-    _roots: dict[str, AptRoot] = field(default_factory=dict)
+    repo_files: Sequence[Path] = ()
+    """The repositories of the distribution, for dnf."""
+    _roots: dict[str, PackageRoot] = field(default_factory=dict)
     downloads: dict[str, set[Download]] = field(default_factory=dict)
     """Packages that are still to be fetched, by the folder of the system."""
 
     def prepare(self, tell: Tell) -> None:
         """Find out which packages it takes. Raises MesosctlError."""
+        self._check_repo_files()
         images.check(tuple(self.images))
         if self.images and len({system.architecture for system in self.systems}) > 1:
             raise UsageError("images are for one architecture", fix="make a bundle for each architecture, with --os")
         for system in self.systems:
             tell(f"package lists of {system.name}", 0, 0)
-            root = self._roots[system.folder] = AptRoot(self.folder / system.folder, system)
+            root = self._roots[system.folder] = self._root(system)
             root.update()
-            needed = [root.needed(names) for names in system.components.values()]
+            needed = [root.needed(names) for names in root.installations()]
             self.downloads[system.folder] = set().union(*needed)
 
     def fetch(self, tell: Tell) -> tuple[BundleManifest, dict[str, Path]]:
@@ -64,7 +70,7 @@ class BundleMaker:
             root = self._roots[system.folder]
             size = sum(each.size for each in self.downloads[system.folder])
             arrived = partial(_arrived, tell, f"packages of {system.name}", root.arrived(), size)
-            for names in system.components.values():
+            for names in root.installations():
                 root.fetch(names, arrived)
             files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
         for each in tarball.declared(self.cluster):
@@ -91,8 +97,31 @@ class BundleMaker:
             systems=tuple(self.systems),
             runtimes=tuple(runtimes),
             images=tuple(saved),
+            format=max(FORMATS[system.manager] for system in self.systems),
         )
         return manifest, files
+
+    def _check_repo_files(self) -> None:
+        names = sorted({system.os for system in self.systems if system.manager == "dnf"})
+        if len(names) > 1:
+            raise UsageError(
+                f"a bundle is for one system of the RHEL family, not {' and '.join(names)}",
+                fix="make one for each, with --os, and install them with --bundle and --limit",
+            )
+        if names and not self.repo_files:
+            raise UsageError(
+                f"the repositories of {names[0]} are not known",
+                fix="copy the files that define BaseOS and AppStream from /etc/yum.repos.d on a host, "
+                "and give each with --repo FILE",
+            )
+        if self.repo_files and not names:
+            raise UsageError("--repo is for the RHEL family", fix="leave it out: apt uses this machine's mirrors")
+
+    def _root(self, system: TargetSystem) -> PackageRoot:
+        folder, others = self.folder / system.folder, requirements.repositories(self.cluster, system)
+        if system.manager == "dnf":
+            return DnfRoot(folder, system, self.repo_files, others)
+        return AptRoot(folder, system, others=others)
 
     def _platforms(self) -> list[Platform]:
         found: dict[Platform, None] = {}

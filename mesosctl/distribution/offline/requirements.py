@@ -2,47 +2,63 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
 from mesosctl import tasks
 from mesosctl.distribution.offline.contents import TargetSystem
+from mesosctl.distribution.offline.root import SignedRepository
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.common import TIME_SERVICES
-from mesosctl.tasks.docker.repository import source as docker_source
+from mesosctl.tasks.docker import repository as docker
 
+RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
+"""Release 8 would need the metadata of modules, and release 10 a package for the kernel of each host."""
 RELEASES = {
     "debian:12": ("bookworm", "glibc 2.36"),
     "debian:13": ("trixie", "glibc 2.41"),
     "ubuntu:22.04": ("jammy", "glibc 2.35"),
     "ubuntu:24.04": ("noble", "glibc 2.39"),
+    **dict.fromkeys(RHEL, ("", "glibc 2.34")),
 }
 """Codename and C library of the systems that can be named without asking a host."""
 DISTRIBUTIONS = ("debian", "ubuntu")
+EXTRA = "Extra packages"
 CHAPTERS = tuple(name for stage in tasks.STAGES for name in stage.tasks)
 
 
 def named(os: str, architecture: str) -> TargetSystem:
     """The system that a user names, such as `debian:12`. Raises UsageError."""
+    if (major := os.partition(".")[0]) in RHEL:
+        os = major
     if os not in RELEASES:
         raise UsageError(
             f"there are no bundles for {os!r}",
-            fix=f"use one of: {', '.join(RELEASES)}. Hosts of the RHEL family need a mirror of their repositories",
+            fix=f"use one of: {', '.join(RELEASES)}. Other hosts need a mirror of their repositories",
         )
     codename, libc = RELEASES[os]
-    return TargetSystem(os, codename, architecture, libc)
+    return TargetSystem(os, codename, architecture, libc, manager="dnf" if os in RHEL else "apt")
 
 
 def of_host(facts: Facts) -> TargetSystem:
     """The system of a host."""
+    release = facts.os_version.partition(".")[0] if facts.family == "redhat" else facts.os_version
+    libc = facts.libc or "glibc 2.31"
     return TargetSystem(
-        f"{facts.os_id}:{facts.os_version}", facts.os_codename, facts.architecture, facts.libc or "glibc 2.31"
+        f"{facts.os_id}:{release}", facts.os_codename, facts.architecture, libc, manager=facts.package_manager
     )
+
+
+def is_supported(system: TargetSystem) -> bool:
+    """Whether there are bundles for a system."""
+    if system.manager == "dnf":
+        return system.os in RHEL
+    return system.manager == "apt" and system.os.partition(":")[0] in DISTRIBUTIONS
 
 
 def fresh(system: TargetSystem) -> Facts:
@@ -52,8 +68,8 @@ def fresh(system: TargetSystem) -> Facts:
         os_id=distribution,
         os_version=version,
         os_codename=system.codename,
-        family="debian",
-        package_manager="apt",
+        family="debian" if system.manager == "apt" else "redhat",
+        package_manager=system.manager,
         init="systemd",
         architecture=system.architecture,
         libc=system.libc,
@@ -61,34 +77,50 @@ def fresh(system: TargetSystem) -> Facts:
     )
 
 
-def refuse(cluster: Cluster, systems: Iterable[TargetSystem]) -> None:
+def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
     """Raise RefusedError for what no bundle can have."""
     for system in systems:
-        if system.os.partition(":")[0] not in DISTRIBUTIONS:
+        if not is_supported(system):
             raise RefusedError(
-                f"there are no bundles for {system.os}, only for Debian and Ubuntu",
+                f"there are no bundles for {system.os}, only for Debian, Ubuntu, and RHEL 9 and its rebuilds with dnf",
                 fix="give these hosts a mirror of their repositories",
             )
-        if docker_source(cluster, fresh(system)) == "docker" and cluster.with_role(Role.AGENT):
+    if all(system.manager == "dnf" for system in systems):  # in a mixed fleet, Debian's hosts may have these roles
+        if cluster.with_role(Role.ZOOKEEPER) and not cluster.zookeeper.tarball:
             raise RefusedError(
-                "a bundle has the distribution's Docker engine, not that of docker.source: docker",
-                fix="set docker.source to os, or give the hosts a mirror of Docker's repository",
+                f"no ZooKeeper package exists for {systems[0].os}",
+                fix="name a release in the inventory: zookeeper.tarball with location and sha256",
             )
-    if isinstance(cluster.distribution, MesosPackages) and cluster.distribution.repository:
+        if cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
+            raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
+    mesos = cluster.distribution
+    if isinstance(mesos, MesosPackages) and mesos.repository and not mesos.gpg_key:
         raise RefusedError(
-            "a bundle has no packages from distribution.repository",
-            fix="use a tarball of Mesos or the bundled distribution, or give the hosts a mirror",
+            "distribution.repository has no key, and a bundle takes only signed packages",
+            fix="set distribution.gpg_key to the address of the key",
         )
 
 
-def complete(cluster: Cluster, system: TargetSystem) -> TargetSystem:
-    """The system with the packages that the hosts together would ask for if all of them had it."""
+def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
+    """The repositories that `bootstrap` would add to hosts with internet."""
+    facts, mesos, found = fresh(system), cluster.distribution, []
+    if cluster.with_role(Role.AGENT) and docker.source(cluster, facts) == "docker":
+        found.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
+    if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
+        found.append(SignedRepository("distribution", mesos.repository, mesos.gpg_key))
+    return found
+
+
+def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
+    """The system with the packages that the hosts together would ask for if all of them had it, and `extra` ones."""
     facts = fresh(system)
     found: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
         for title, item in titled(cluster, host, facts):
-            found.setdefault(title, {}).update(dict.fromkeys(item.names))
+            found.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
     found["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
+    if extra:
+        found[EXTRA] = dict.fromkeys(extra)
     return msgspec.structs.replace(system, components={title: tuple(names) for title, names in found.items()})
 
 

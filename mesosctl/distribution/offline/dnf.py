@@ -1,0 +1,216 @@
+"""Packages of the RHEL family with all that they depend on, resolved, fetched and verified by dnf.
+
+Every rpm must be signed by a key that a repository names. These keys go into the bundle, so that the hosts verify the
+signatures again. The proxy is that of this machine's dnf. See dnf(8), dnf.conf(5) and createrepo_c(8).
+"""
+
+from __future__ import annotations
+
+import configparser
+import os
+import re
+import shutil
+import tarfile
+from collections.abc import Iterable, Sequence
+from pathlib import Path
+
+from mesosctl.distribution.offline.contents import TargetSystem
+from mesosctl.distribution.offline.root import Download, PackageRoot, Progress, SignedRepository
+from mesosctl.errors import MesosctlError, RefusedError
+
+VARIABLES = Path("/etc/dnf/vars")
+FILE_NAME = "%{NAME}-%{VERSION}-%{RELEASE}.%{ARCH}.rpm"
+"""The name of an rpm in a bundle, whatever its repository calls it. It can be derived from a row of dnf's table."""
+ROW = re.compile(r"^ (\S+)\s+(\w+)\s+(?:\d+:)?(\S+-\S+)\s+\S+\s+([\d.]+) *([kMG]?) *$", re.MULTILINE)
+"""Name, architecture, version, repository and size. After a long value, the row continues on the next line."""
+UNITS = {"": 1, "k": 1 << 10, "M": 1 << 20, "G": 1 << 30}
+
+
+class DnfRoot(PackageRoot):
+    """A dnf with the repositories of some .repo files and those of the inventory."""
+
+    def __init__(
+        self, folder: Path, system: TargetSystem, files: Sequence[Path], others: Sequence[SignedRepository] = ()
+    ) -> None:
+        super().__init__(folder, system)
+        repositories = read_repositories(files, others)
+        # dnf insists on being root, even to download.
+        self._as_root = ["unshare", "--map-root-user"] if os.geteuid() else []
+        self._check_tools()
+        self._rpms, self._work = self._root / "rpms", self._root / "work"
+        self._resolved: dict[tuple[str, ...], set[Download]] = {}
+        # Only downloads are kept from an interrupted run: it may have trusted other keys.
+        if self._work.exists():
+            shutil.rmtree(self._work)
+        self._rpms.mkdir(parents=True, exist_ok=True)
+        self._work.mkdir(mode=0o700)  # repositories may have passwords
+        with (self._work / "bundle.repo").open("w") as file:
+            repositories.write(file, space_around_delimiters=False)
+        self._installation = self._work / "root"
+        if VARIABLES.is_dir():
+            not_ours = shutil.ignore_patterns("releasever", "arch", "basearch")
+            shutil.copytree(VARIABLES, self._installation / "etc/dnf/vars", ignore=not_ours)
+
+    def installations(self) -> list[Sequence[str]]:
+        """All at once, because some dependencies of rpms apply only if another package is installed, too."""
+        return [[name for names in super().installations() for name in names]]
+
+    def update(self) -> None:
+        self._output(
+            self._dnf("--assumeyes", "makecache"),
+            fix="check the repository's address and the proxy of this machine's dnf. If the address still has a $name, "
+            "set DNF_VAR_name to the content of /etc/dnf/vars/name on a host",
+        )
+
+    def needed(self, packages: Sequence[str]) -> set[Download]:
+        here = self._present()
+        return {each for each in self._resolve(packages) if each.file not in here}
+
+    def fetch(self, packages: Sequence[str], progress: Progress) -> None:
+        self._resolve(packages)
+        options = ("--assumeyes", "--downloadonly", f"--downloaddir={self._rpms}")
+        self._download(self._dnf(*options, "install", *packages), progress)
+
+    def index(self) -> dict[str, Path]:
+        here, flat = self._present(), self._work / "repository"
+        shutil.rmtree(flat, ignore_errors=True)
+        flat.mkdir()
+        found: dict[str, Path] = {}
+        for name in sorted({each.file for downloads in self._resolved.values() for each in downloads}):
+            if name not in here:
+                raise MesosctlError("dnf has not fetched this package", where=name, fix="run this again")
+            if self._run(self._rpm("--define=_pkgverify_level all", "--checksig", str(here[name]))).returncode:
+                here[name].unlink()
+                raise MesosctlError(
+                    "the signature is not valid; the file was deleted", where=name, fix="run this again"
+                )
+            found[name] = here[name]
+            (flat / name).symlink_to(here[name])
+        fix = f"remove {self._root}, and run this again"
+        options = ("--no-database", "--changelog-limit=0", "--general-compress-type=gz")
+        self._output(["createrepo_c", *options, str(flat)], fix=fix)
+        keys = self._output(self._rpm("--query", "--queryformat=%{DESCRIPTION}\n", "gpg-pubkey"), fix=fix)
+        (flat / "repodata/keys.asc").write_text(keys)
+        index = self._work / self._system.index
+        with tarfile.open(index, "w") as archive:
+            archive.add(flat / "repodata", "repodata")
+        return {index.name: index, **found}
+
+    def _resolve(self, packages: Sequence[str]) -> set[Download]:
+        key = tuple(packages)
+        if key not in self._resolved:
+            done = self._run(self._dnf("--assumeno", "install", *packages))
+            found = transaction(done.stdout)
+            if not found:
+                fix = "check the names, and give --repo for each repository of the release: BaseOS and AppStream"
+                raise self._failure(done.stderr, fix)
+            self._resolved[key] = found
+        return self._resolved[key]
+
+    def _present(self) -> dict[str, Path]:
+        """The downloaded files, by their names in a bundle."""
+        query = ("--query", "--nosignature", "--nomanifest", f"--queryformat={FILE_NAME}", "--package")
+        return {self._run(self._rpm(*query, str(path))).stdout: path for path in self._downloads()}
+
+    def _check_tools(self) -> None:
+        if missing := [name for name in ("dnf", "rpm", "createrepo_c", *self._as_root[:1]) if not shutil.which(name)]:
+            raise RefusedError(
+                f"a bundle for {self._system.os} needs programs that this machine lacks: {', '.join(missing)}",
+                fix="apt-get install dnf rpm createrepo-c, or dnf install createrepo_c",
+            )
+        if Path(shutil.which("dnf") or "").resolve().name == "dnf5":
+            raise RefusedError(
+                "packages for a bundle are fetched by dnf 4, and this machine has dnf 5",
+                fix="run this on a machine or in a container with Debian 12 or the hosts' system",
+            )
+        if self._as_root and self._run([*self._as_root, "true"]).returncode:
+            raise RefusedError(
+                "dnf needs root or a user namespace, and this machine allows no user namespaces", fix="run this as root"
+            )
+
+    def _dnf(self, *arguments: str) -> list[str]:
+        release = self._system.os.partition(":")[2]
+        return [
+            *self._as_root,
+            "dnf",
+            "--noplugins",
+            "--color=never",
+            "--disableexcludes=main",
+            f"--installroot={self._installation}",
+            f"--releasever={release}",
+            f"--forcearch={self._system.architecture}",
+            f"--setopt=module_platform_id=platform:el{release}",
+            f"--setopt=reposdir={self._work.name}",  # relative, because dnf splits the value at blanks
+            "--setopt=install_weak_deps=0",
+            "--setopt=keepcache=1",
+            "--setopt=strict=1",
+            *arguments,
+        ]
+
+    def _rpm(self, *arguments: str) -> list[str]:
+        return [*self._as_root, "rpm", f"--root={self._installation}", *arguments]
+
+    def _downloads(self) -> Iterable[Path]:
+        return self._rpms.glob("*.rpm")
+
+    def _reasons(self, output: str) -> Iterable[str]:
+        reason = r"^(?:Error: \S| +- | Problem|Public key for|Package \S+ is not signed|Curl error|Status code).*"
+        return re.findall(reason, output, re.MULTILINE)
+
+    def _download_failure(self, output: str) -> MesosctlError:
+        if "Error downloading packages" in output:
+            return super()._download_failure(output)
+        return self._failure(
+            output, "check the repository's key: gpgkey in the file of --repo, docker.gpg_key or distribution.gpg_key"
+        )
+
+
+def transaction(output: str) -> set[Download]:
+    """The packages in the table that dnf prints before it installs. The sizes are rounded."""
+    return {
+        Download(f"{name}-{version}.{architecture}.rpm", int(float(size) * UNITS[unit]))
+        for name, architecture, version, size, unit in ROW.findall(re.split(r"(?m)^Skipping ", output)[0])
+    }
+
+
+def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository]) -> configparser.ConfigParser:
+    """The enabled repositories of .repo files, and others, all with signatures required. Raises RefusedError."""
+    strict = {"gpgcheck": "1", "skip_if_unavailable": "0"}
+    found = configparser.ConfigParser(interpolation=None)
+    for file in files:
+        parsed = configparser.ConfigParser(interpolation=None, strict=False)
+        try:
+            parsed.read_string(file.read_text())
+            enabled = [name for name in parsed.sections() if parsed.getboolean(name, "enabled", fallback=True)]
+        except (configparser.Error, ValueError):
+            raise RefusedError(
+                "is not a valid repository file", where=str(file), fix="copy one from /etc/yum.repos.d on a host"
+            ) from None
+        for name in enabled:
+            keys = [_key(address, file) for address in parsed[name].get("gpgkey", "").replace(",", " ").split()]
+            if not keys:
+                raise RefusedError(
+                    f"the repository {name} has no key, and a bundle takes only signed packages",
+                    where=str(file),
+                    fix="add gpgkey=ADDRESS, or enabled=0",
+                )
+            found[name] = {**parsed[name], **strict, "gpgkey": " ".join(keys)}
+    if not found.sections():
+        raise RefusedError("no repository is enabled", where=", ".join(map(str, files)), fix="set enabled=1")
+    for each in others:
+        found[f"mesosctl-{each.name}"] = {"name": each.name, "baseurl": each.address, "gpgkey": each.key, **strict}
+    return found
+
+
+def _key(address: str, file: Path) -> str:
+    """The address of a key for this machine. A .repo file from a host names a path on that host, so a copy of the key
+    next to the file stands in for it."""
+    path = Path(address.removeprefix("file://"))
+    if not address.startswith("file://") or path.exists():
+        return address
+    copy = file.absolute().with_name(path.name)
+    if not copy.exists():
+        raise RefusedError(
+            f"the key {path} is not on this machine", where=str(file), fix=f"copy it from a host to {copy}"
+        )
+    return copy.as_uri()
