@@ -29,6 +29,7 @@ test: $(VENV)/.ready system lint  ## Everything, real hosts included
 
 test-slow: test  ## And what takes long: the Molecule scenarios of all roles, full matrices, hosts with a kernel of their own
 	for role in roles/*/molecule; do (cd $$role/.. && LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH molecule test --all) || exit 1; done
+	sh tests/install-system-packages.sh createrepo-c dnf rpm
 	$(BIN)/pytest -n 3 -m slow $(TESTS)
 	sh tests/install-system-packages.sh user-mode-linux
 	$(BIN)/pytest tests/machines

@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import json
+import shutil
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
 from mesosctl.distribution.offline import contents
+from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab, Release
 from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import locked
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import cluster_of
+from tests.cluster.labs import cluster_of, cluster_on
 from tests.conftest import temporary_lab
 from tests.demo import APP, get
+from tests.repositories import deb, run, served, sign_debs
 
 ROLES = {"h1": "zookeeper master marathon", "h2": "agent"}
 UPDATE = ["timeout", "5", "apt-get", "-o", "APT::Update::Error-Mode=any", "update"]
@@ -30,6 +33,18 @@ def cut_off(cluster: Cluster) -> None:
         assert cluster.lab.exec(host.name, UPDATE).returncode
 
 
+def app_file(cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The definition of an nginx whose image `bundle create` finds in the lab's engine."""
+    with locked("labs", lambda: None):
+        image = ensure_nginx(cluster.lab.docker, lambda text: None)
+    if cluster.lab.docker.socket:
+        monkeypatch.setenv("DOCKER_HOST", cluster.lab.docker.socket)
+    app = json.loads(APP.read_text())
+    app["container"]["docker"]["image"] = image
+    (folder / "app.json").write_text(json.dumps(app))
+    return folder / "app.json"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("release", SYSTEMS)
 def test_from_bare_hosts_to_an_app(
@@ -42,27 +57,58 @@ def test_from_bare_hosts_to_an_app(
 
         cluster = stack.enter_context(cluster_of(make_lab, "offline", ROLES, ImageKind.PLAIN, tmp_path))
         cut_off(cluster)
-        with locked("labs", lambda: None):
-            image = ensure_nginx(cluster.lab.docker, lambda text: None)
-        if cluster.lab.docker.socket:
-            monkeypatch.setenv("DOCKER_HOST", cluster.lab.docker.socket)
-        app = json.loads(APP.read_text())
-        app["container"]["docker"]["image"] = image
-        (tmp_path / "app.json").write_text(json.dumps(app))
+        app = str(app_file(cluster, tmp_path, monkeypatch))
 
         bundle = tmp_path / "fleet.tar"
         system = SYSTEMS[release]
-        cluster.mesosctl(
-            "bundle", "create", "--os", system, "--app", str(tmp_path / "app.json"), "-o", str(bundle), "-y"
-        )
-        assert [each.name for each in contents.read(bundle).manifest.images] == [image]
+        cluster.mesosctl("bundle", "create", "--os", system, "--app", app, "-o", str(bundle), "-y")
+        assert [each.name for each in contents.read(bundle).manifest.images] == [
+            json.loads(Path(app).read_text())["container"]["docker"]["image"]
+        ]
         cluster.mesosctl("bootstrap", "--bundle", str(bundle), "--yes")
         assert cluster.changed("bootstrap", "--bundle", str(bundle), "--yes") == []
 
         # from now on, no command needs the option
         cluster.edit(lambda document: document.update(bundle=bundle.name))
         cluster.mesosctl("start-cluster")
-        cluster.mesosctl("app", "run", str(tmp_path / "app.json"))
+        cluster.mesosctl("app", "run", app)
         [task] = json.loads(get(f"http://{cluster.lab.host('h1').address}:8080/v2/apps/nginx/tasks"))["tasks"]
         assert "nginx" in get(f"http://{cluster.lab.host('h2').address}:{task['ports'][0]}")
         cluster.mesosctl("check")
+
+
+@pytest.mark.slow
+def test_docker_and_mesos_from_their_repositories(state_home: None, tmp_path: Path) -> None:
+    """docker-ce is Debian's engine under that name; the other packages have no content."""
+    docker, mesos = tmp_path / "linux/debian", tmp_path / "mesos"
+    for name in ("docker-ce-cli", "containerd.io"):
+        deb(docker, name, "5:27.0")
+    run(["apt-get", "download", "docker.io"], cwd=tmp_path)
+    run(["dpkg-deb", "--raw-extract", *tmp_path.glob("docker.io_*.deb"), tmp_path / "engine"])
+    run(["sed", "-i", "s/^Package: .*/Package: docker-ce/; /^Conflicts:/d", tmp_path / "engine/DEBIAN/control"])
+    run(["dpkg-deb", "-Zgzip", "-z1", "--build", tmp_path / "engine", docker])
+    for version in ("1.11", "1.12"):
+        deb(mesos, "mesos", version, "socat")
+    sign_debs(docker, "dists/bookworm", "stable/binary-amd64/Packages")
+    sign_debs(mesos)
+    shutil.copy(mesos / "key.asc", docker / "gpg")
+    with temporary_lab("debs", 1, ImageKind.PLAIN) as lab, served(tmp_path) as server:
+        cluster = cluster_on(lab, {"h1": "zookeeper master marathon agent"}, tmp_path / "inventory.yaml")
+        cut_off(cluster)
+        packages = {
+            "packages": ["mesos=1.11"],
+            "repository": f"{server}/mesos ./",
+            "gpg_key": f"{server}/mesos/key.gpg",
+        }
+        settings = {"docker": {"source": "docker", "repository": server}, "distribution": packages}
+        cluster.edit(lambda document: document.update(settings, bundle="fleet.tar"))
+        assert "NO_PUBKEY" in cluster.mesosctl("bundle", "create", "--yes", expect=ExitCode.FAILED).stderr
+        shutil.copy(docker / "key.asc", docker / "gpg")
+        cluster.mesosctl("bundle", "create", "--yes")
+
+        sources = "find /etc/apt -type f -exec sha256sum {} + | sort"
+        before = cluster.sh("h1", sources)
+        cluster.mesosctl("bootstrap", "--yes", "--limit", "prepare,packages")
+        assert cluster.sh("h1", "dpkg-query -W -f '${Version} ' docker-ce-cli mesos") == "5:27.0 1.11 "
+        assert cluster.sh("h1", sources) == before
+        assert cluster.changed("bootstrap", "--yes", "--limit", "prepare,packages") == []
