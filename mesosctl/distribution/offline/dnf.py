@@ -10,6 +10,7 @@ import configparser
 import os
 import re
 import shutil
+import subprocess
 import tarfile
 from collections.abc import Iterable, Sequence
 from pathlib import Path
@@ -123,7 +124,7 @@ class DnfRoot(PackageRoot):
                 "packages for a bundle are fetched by dnf 4, and this machine has dnf 5",
                 fix="run this on a machine or in a container with Debian 12 or the hosts' system",
             )
-        if self._as_root and self._run([*self._as_root, "true"]).returncode:
+        if self._as_root and subprocess.run([*self._as_root, "true"], capture_output=True).returncode:
             raise RefusedError(
                 "dnf needs root or a user namespace, and this machine allows no user namespaces", fix="run this as root"
             )
