@@ -73,3 +73,18 @@ def test_an_interrupted_change_is_finished_first() -> None:
     assert steps(cluster([1, 2, 3, 4, 5]), facts) == ["+z4", "+z5"]
     smaller = {1: member(1, [1, 2]), 2: member(2, old), 3: member(3, old, "leader")}
     assert steps(with_others([1], 2, 3), smaller) == ["-z3", "-z2"]
+
+
+@pytest.mark.parametrize("in_steps", [True, False])
+@pytest.mark.parametrize(("peers", "mode"), [([3], "leader"), ([3], ""), ([], "standalone")])
+def test_the_majority_does_not_join_a_stray_server(peers: list[int], mode: str, in_steps: bool) -> None:
+    facts = {"z1": member(1, [1, 2, 3]), "z2": member(2, [1, 2, 3], "leader"), "z3": member(3, peers, mode)}
+    [found] = safety_checks.refusals(cluster([1, 2, 3]), facts, in_steps=in_steps)
+    assert (found.where, found.may_be_accepted) == ("z3", False)
+    assert "mesosctl exec --limit z3" in found.fix
+
+
+def test_no_side_of_a_split_is_chosen_without_a_majority() -> None:
+    facts = {"z1": member(1, [1, 2, 3], ""), "z3": member(3, [3], "leader")}
+    [found] = safety_checks.refusals(cluster([1, 2, 3]), facts, in_steps=True)
+    assert "find out which server" in found.fix

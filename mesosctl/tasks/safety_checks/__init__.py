@@ -20,6 +20,7 @@ from mesosctl.tasks.safety_checks import (
     strangers,
     zookeeper,
     zookeeper_members,
+    zookeeper_split,
     zookeeper_state,
 )
 from mesosctl.tasks.zookeeper import members
@@ -47,8 +48,11 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = F
     `in_steps`: the run changes ZooKeeper's members one at a time, so that only the first of these changes counts.
     """
     changes = members.changes(cluster, facts) if in_steps else ()
-    found = []
+    split = list(zookeeper_split.refusals(cluster, facts))
+    found = [*split]
     for check in CHECKS:
+        if split and check is zookeeper_members:
+            continue  # it would take the stray server for the ensemble, and advise to let the others join it
         declared = changes[0].after if changes and check is zookeeper_members else cluster
         found += check.refusals(declared, facts)
     for host in cluster.hosts:

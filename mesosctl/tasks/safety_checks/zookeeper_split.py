@@ -1,0 +1,61 @@
+"""Refuses to unite ZooKeeper servers that may have elected leaders of their own.
+
+The server with the latest epoch wins an election, and the others drop what it lacks. A server that has led an ensemble
+of its own may have that epoch without the cluster's last commits. An interrupted change of members is not a split: the
+majorities of its two ensembles always meet.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Iterator, Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.facts.zookeeper import CONF
+from mesosctl.model import Cluster, Role
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.status import majority
+from mesosctl.tasks.zookeeper.members import majorities_meet, server_data
+
+
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    servers = {
+        host.name: (host.zookeeper_id or 0, facts[host.name])
+        for host in cluster.with_role(Role.ZOOKEEPER)
+        if host.name in facts and facts[host.name].zookeeper.config == "read"
+    }
+    with_data = {name: its for name, (_, its) in servers.items() if server_data(cluster, its).commits}
+    votes = Counter(frozenset(its.zookeeper.peers) for its in with_data.values())
+    main = set(max(votes, key=lambda each: (votes[each], len(each)), default=frozenset()))
+    for name, (number, its) in servers.items():
+        own = set(its.zookeeper.peers) or {number}
+        if number not in main or majorities_meet(own, main) or not (its.zookeeper.peers or name in with_data):
+            continue
+        sure = votes[frozenset(main)] >= majority(len(main))
+        yield Refusal(
+            "zookeeper-members",
+            name,
+            f"its zoo.cfg has the servers {_list(own)}, that of other hosts {_list(main)}: it may have had a leader "
+            "of its own, and its data could replace the ensemble's",
+            _rejoin(cluster, name, its)
+            if sure
+            else "make all ZooKeeper hosts reachable. If no majority has the same zoo.cfg, find out which server has "
+            "the cluster's data; stop the others, and move their zoo.cfg and version-2 folders away",
+        )
+
+
+def _rejoin(cluster: Cluster, name: str, facts: Facts) -> str:
+    data = facts.zookeeper.data_dir or cluster.zookeeper.data_dir
+    folders = dict.fromkeys((data, facts.zookeeper.log_dir or data))
+    paths = [shlex.quote(path) for path in (*(f"{folder}/version-2" for folder in folders), f"{CONF}/zoo.cfg")]
+    stop = "systemctl stop zookeeper" if facts.init == "systemd" else "/etc/init.d/zookeeper stop"
+    command = " && ".join([stop, *(f"mv -T {path} {path}.split" for path in paths)])
+    return (
+        "set its data aside, and let it copy the ensemble's: "
+        f"`mesosctl exec --limit {name} {shlex.quote(command)}`, then `mesosctl bootstrap`"
+    )
+
+
+def _list(numbers: set[int]) -> str:
+    return ", ".join(map(str, sorted(numbers)))
