@@ -39,6 +39,10 @@ class Configured:
     zk_path: str = ""
     login: str = ""
     """SHA-256 of `user:password` for ZooKeeper, "" without a login."""
+    masters_path: str = ""
+    """The path in ZooKeeper where an agent or Marathon looks for the masters."""
+    rejected: bool = False
+    """The agent keeps exiting because these flags are not those that it has registered with."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -135,6 +139,8 @@ def _configured(answer: PrintedValues, program: str) -> Configured | None:
         zookeeper=tuple(servers.split(",")) if servers else (),
         zk_path=slash + path,
         login=login,
+        masters_path=dict(answer.pairs("mesos_seeks")).get(program, ""),
+        rejected=program in answer.all("mesos_rejects"),
     )
 
 

@@ -64,6 +64,22 @@ mesos_zk() {
 	tell mesos_zk "$1 $_url ${_login%% *}"
 }
 
+# mesos_seeks PROGRAM URL: the path in ZooKeeper where an agent or Marathon looks for the masters.
+mesos_seeks() {
+	_url=$2
+	case $_url in file://*) _url=$(cat "${_url#file://}" 2>/dev/null) ;; esac
+	case $_url in zk://*/*) _url=${_url#zk://} && _url=${_url##*@} && tell mesos_seeks "$1 /${_url#*/}" ;; esac
+}
+
+# mesos_rejects FILE DIRECTORY: whether the agent has exited in the last minute, and since the file was written, because
+# the file's flags do not fit the checkpoint in its work_dir.
+mesos_rejects() {
+	[ -n "$(find "$1" -newer "$2/meta/slaves/latest/slave.info" 2>/dev/null)" ] || return 1
+	_written=$(($(stat -c %Y "$1") + 1)) _recent=$(($(date +%s) - 60))
+	journalctl --quiet -n 200 -o cat --since="@$((_written > _recent ? _written : _recent))" \
+		_SYSTEMD_UNIT=mesos-agent.service 2>/dev/null | grep -q 'Incompatible agent info'
+}
+
 # Running programs, if mesosctl has not written their services yet.
 # shellcheck disable=SC2086 # pairs of words
 set -- $mesos_ports
@@ -105,6 +121,8 @@ for _program in mesos-master mesos-agent; do
 	tell mesos_program "$_program $(mesos_kind "${_at:-$mesos_prefix}/sbin/$_program")"
 	printf '%s\n' "$_flags" | grep -iE "^(MESOS_($mesos_flags)|LIBPROCESS_SSL_(ENABLED|SUPPORT_DOWNGRADE))=" | sed "s/^/$n mesos_flag $_program /"
 	_dir=$(printf '%s\n' "$_flags" | sed -n -e 's/^MESOS_work_dir=//p' -e 's/^MESOS_WORK_DIR=//p')
+	[ $_program = mesos-master ] ||
+		mesos_seeks $_program "$(printf '%s\n' "$_flags" | sed -n -e 's/^MESOS_master=//p' -e 's/^MESOS_MASTER=//p')"
 	if [ $_program = mesos-master ]; then
 		if [ -n "$_pid" ] || mesos_started $_program; then tell mesos_started $_program; fi
 		[ ! -f "${_file%/*}/masters" ] || sed -n "s/^\([^#]\)/$n mesos_address \1/p" "${_file%/*}/masters"
@@ -116,6 +134,7 @@ for _program in mesos-master mesos-agent; do
 		done
 	elif [ -e "$_dir/meta/slaves/latest" ]; then
 		tell mesos_started $_program
+		! mesos_rejects "$_file" "$_dir" || tell mesos_rejects $_program
 		# flags that mesosctl always sets, and others may leave at their defaults
 		case $_flags in *MESOS_[hH][oO][sS][tT][nN][aA][mM][eE]=*) ;; *) tell mesos_flag "$_program MESOS_hostname=$(mesos_name "$_dir")" ;; esac
 		case $_flags in *MESOS_[pP][oO][rR][tT]=*) ;; *) tell mesos_flag "$_program MESOS_port=5051" ;; esac
@@ -164,6 +183,8 @@ if [ -f "$_start" ]; then
 		_url=$(mesos_read "$_home/conf/credentials.env" | sed -n 's/^MARATHON_ZK=//p')
 	fi
 	mesos_zk marathon "$_url"
+	_url=$(sed -n 's/^	--master \([^ ]*\).*/\1/p' "$_start" | tr -d "'")
+	mesos_seeks marathon "${_url:-$(mesos_read "$_home/conf/credentials.env" | sed -n 's/^MARATHON_MASTER=//p')}"
 fi
 _pid=${_strangers#* marathon=} _pid=${_pid%% *}
 if [ -n "$_pid" ]; then

@@ -36,3 +36,10 @@ def test_installed_services_are_found_in_the_notes_on_a_host(tmp_path: Path) -> 
     head = f"n=x S={tmp_path} components='zookeeper|marathon'\n#"
     done = subprocess.run(["sh", "-c", head + script], capture_output=True, text=True, check=True)
     assert done.stdout == "x mesos_record enabled zookeeper\nx mesos_package curl\n"
+
+
+def test_the_path_of_the_masters_is_read_without_the_login(tmp_path: Path) -> None:
+    (tmp_path / "zk").write_text("zk://me:secret@a:2181,b:2181/deep/mesos\n")
+    script = (Path(facts.__path__[0]) / "mesos.sh").read_text().partition("# Running programs")[0]
+    script += f'tell() {{ echo "$2"; }}; mesos_seeks a file://{tmp_path}/zk; mesos_seeks b m:5050'
+    assert subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout == "a /deep/mesos\n"

@@ -440,3 +440,11 @@ def _tarball(folder: Path, program: str) -> MesosTarball:
         info.size = len(program)
         archive.addfile(info, io.BytesIO(program.encode()))
     return MesosTarball(str(path), "0" * 64)
+
+
+@pytest.mark.parametrize(("rejected", "expected"), [(False, ["agent-identity"]), (True, [])])
+def test_flags_that_an_agent_rejects_can_be_undone(rejected: bool, expected: list[str]) -> None:
+    made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
+    flags = {**agent_flags(made, made.host("a2")), "attributes": "rack:b"}
+    agent = Configured(runtime="bundled", started=True, flags=flags, rejected=rejected)
+    assert ids(made, {"a2": in_place(made, "a2", agent=agent)}) == expected

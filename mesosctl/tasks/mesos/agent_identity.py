@@ -40,6 +40,8 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
         wanted = agent_flags(cluster, host)
         if not before or not before.started or before.flags.get("work_dir") != wanted["work_dir"]:
             continue
+        if before.rejected:
+            continue  # these flags are not its identity, and only a change lets it start again
         found = compare(before.flags, wanted)
         if before.runtime == "apache":  # the bundled runtime does not use it
             role, role_now = (flags.get("default_role", "*") for flags in (before.flags, wanted))
