@@ -18,6 +18,7 @@ import click
 from mesosctl.apps.state import ADDED_FIELDS
 from mesosctl.cli.app_connection import Site, connection_options, id_argument
 from mesosctl.cli.common import output_option, print_document, table, yaml_text
+from mesosctl.cli.layout import columns
 
 if TYPE_CHECKING:
     from mesosctl.apps.state import AppState
@@ -122,9 +123,7 @@ def _told(app: Json, state: AppState, site: Site) -> Iterator[str]:
             word = each.state.removeprefix("TASK_").lower() + (", old" if each.outdated else "")
             addresses = " ".join(map(site.reachable, each.addresses)) or each.host
             rows.append((each.task, word, health, addresses, _ago(each.since).strip(" ()")))
-        widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-        for row in rows:
-            yield "  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip()
+        yield from columns(rows, fold=1)
     yield ""
     definition = {name: value for name, value in app.items() if name not in ADDED_FIELDS}
     yield yaml_text({name: value for name, value in definition.items() if value not in ({}, [], None)}).rstrip()

@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 import click
 from click.shell_completion import CompletionItem
 
+from mesosctl.cli.layout import columns
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory
 
@@ -211,8 +212,7 @@ def agree(question: str, yes: bool) -> None:
     confirm(question)
 
 
-def table(rows: Sequence[tuple[str, ...]]) -> None:
-    """Print rows as columns; the first row is the heading."""
-    widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
-    for row in rows:
-        click.echo("  ".join(cell.ljust(width) for cell, width in zip(row, widths, strict=True)).rstrip())
+def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
+    """Print rows as columns; the first row is the heading. See `layout.columns`."""
+    for line in columns(rows, fold):
+        click.echo(line)

@@ -56,7 +56,7 @@ def list_(inventory: Path, limit: tuple[str, ...], output: str) -> None:
         rows += [(*place, key.type, key.fingerprint, key.source) for key in finding.stored]
         if not finding.stored:
             rows.append((*place, "-", "-", "unknown"))
-    table([(*HEAD[:-1], "FROM"), *rows])
+    table([(*HEAD[:-1], "FROM"), *rows], fold=3)
 
 
 @hosts.command()
@@ -161,7 +161,7 @@ def _show(findings: Sequence[HostKeyScan], replaced: Sequence[HostKeyScan], wron
                 str(finding.state),
             )
         )
-    table([HEAD, *rows])
+    table([HEAD, *rows], fold=3)
     for finding in findings:
         if finding in wrong:
             click.secho(

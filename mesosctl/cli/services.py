@@ -27,6 +27,7 @@ from mesosctl.cli.common import (
     run_options,
     yes_option,
 )
+from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import duration, host_list, versions_text
 from mesosctl.engine import services
@@ -162,7 +163,7 @@ def _look(session: Session) -> ClusterStatus:
 
 def _show(session: Session, found: ClusterStatus) -> None:
     for line in (*_table(found.hosts), *_failures(found.hosts), *_verdict(session, found)):
-        click.echo(line)
+        click.echo(wrapped(line))
 
 
 def _open_ports(session: Session) -> list[int]:
