@@ -1,6 +1,7 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
-The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause]} with the fields of `mesosctl.engine.doctor`.
+The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text]} with the fields of
+`mesosctl.engine.doctor`.
 """
 
 from __future__ import annotations
@@ -11,11 +12,12 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
+from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import host_list
 from mesosctl.engine import status
 from mesosctl.engine.check import findings
-from mesosctl.engine.doctor import Cause, diagnose
+from mesosctl.engine.doctor import Cause, diagnose, effects, installed_certificates
 from mesosctl.errors import ExitCode
 
 
@@ -32,18 +34,22 @@ def doctor(inventory: Path, options: RunOptions) -> ExitCode:
     session = Session(inventory, options)
     with session.run("doctor") as run:
         run.gather(deep=True)
+        certificates = installed_certificates(run)
         found = status.gather(run)
     if run.report.interrupted:
         raise KeyboardInterrupt
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    causes = diagnose(session.cluster, run.facts, findings(session.cluster, run.facts, failures), found)
+    checked = findings(session.cluster, run.facts, failures)
+    causes = diagnose(session.cluster, run.facts, checked, found, certificates=certificates)
     healthy = not causes and found.green
     if options.for_programs:
         document = {"cluster": session.cluster.name, "healthy": healthy, "causes": [asdict(cause) for cause in causes]}
-        print_document(document, options.output)
+        print_document({**document, "effects": effects(found)}, options.output)
     else:
         for number, cause in enumerate(causes, 1):
             _show(number, cause)
+        for effect in effects(found):
+            click.echo(wrapped(effect))
         verdict = (
             click.style("healthy", fg="green", bold=True)
             if healthy
@@ -59,7 +65,7 @@ def _show(number: int, cause: Cause) -> None:
     where = host_list(filter(None, cause.hosts), 60)
     click.echo(f"{number}. {click.style(cause.what, fg='red', bold=True)}{f' on {where}' if where else ''}")
     for line in cause.evidence.splitlines():
-        click.echo(f"   {line}")
+        click.echo(wrapped(f"   {line}", 3))
     if cause.fix:
-        click.echo(f"   → {cause.fix}")
+        click.echo(wrapped(f"   → {cause.fix}", 5))
     click.echo()

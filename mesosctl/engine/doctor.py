@@ -6,28 +6,44 @@ service on a full disk, or a quorum that is lost because its hosts cannot be rea
 
 from __future__ import annotations
 
+import base64
+import shlex
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 
 from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.failure_causes import NO_SPACE
+from mesosctl.engine.probe import ask
+from mesosctl.engine.run import Run
 from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import Facts
+from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.mesos.master import MasterState
-from mesosctl.tasks.safety_checks import zookeeper_members
+from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.mesos.master import Masters, MasterState
+from mesosctl.tasks.refusal import SHOWN
+from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
+from mesosctl.tasks.zookeeper.component import Ensemble, Verdict
 from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.text import plural
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
 CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names")
 """Preflight checks whose errors keep a running cluster from its work, in this order."""
+COMMANDS = {
+    NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
+    "clock-skew": "`mesosctl check --fix --limit {hosts}` starts one if none runs",
+    "ports": "`mesosctl exec --limit {hosts} ss -ltnp` shows who listens",
+    "unregistered": "`mesosctl logs mesos-agent --limit {hosts}` shows why",
+}
+"""Commands that help with causes whose fix is the operator's decision."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -47,19 +63,55 @@ def diagnose(
     findings: Iterable[CheckResult],
     status: ClusterStatus,
     now: datetime | None = None,
+    certificates: Mapping[str, str] | None = None,
 ) -> list[Cause]:
-    """The causes, those that explain others first."""
-    lost = list(_lost_data(cluster, facts))
+    """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
+    now = now or datetime.now(UTC)
+    lost, checks = list(_lost_data(cluster, facts)), list(_checks(findings))
+    declared = list(_certificates(cluster, now))
     found = [
         *lost,
-        *_checks(findings),
-        *_problems(status, {host for cause in lost for host in cause.hosts}),
-        *_certificates(cluster, now or datetime.now(UTC)),
-        *_configuration(cluster, facts),
+        *checks,
+        *_ensembles(cluster, facts),
+        *_problems(status, _hosts(lost), _hosts(cause for cause in checks if cause.id == "ports")),
+        *declared,
+        *_installed(certificates or {}, _hosts(declared), now),
+        *_paths(cluster, facts),
     ]
-    found += _services(status, {host for cause in found for host in cause.hosts})
-    found += _health(cluster, status, {host for cause in found for host in cause.hosts})
-    return _merged(cluster, found)
+    found += _services(status, _hosts(found))
+    found += _agents(status, _hosts(found))
+    found += _health(cluster, status, _hosts(found))
+    found += _orphans(status)
+    return [_with_command(cause) for cause in _merged(cluster, found)]
+
+
+def effects(status: ClusterStatus) -> list[str]:
+    """What the causes mean for the whole cluster, a line each."""
+    ensemble = status.healths.get("ensemble")
+    if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.NO_QUORUM:
+        return ["ZooKeeper has lost its quorum: tasks keep running, but none is started or replaced"]
+    if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.SPLIT:
+        return [f"ZooKeeper has more than one leader ({', '.join(ensemble.leaders)}): their data drift apart"]
+    return []
+
+
+def installed_certificates(run: Run) -> dict[str, str]:
+    """The certificate on each host, as PEM. A host that missed a renewal has another one than this machine."""
+    if not run.cluster.mesos.tls:
+        return {}
+    path = shlex.quote(f"{configuration_directory(run.cluster)}/certificate.pem")
+    answers = ask(run, "certificates", lambda host: f'tell pem "$(base64 -w 0 {path} 2>/dev/null)"\n')
+    found = {name: answer.first("pem") for name, answer in answers.items()}
+    return {name: base64.b64decode(text).decode(errors="replace") for name, text in found.items() if text}
+
+
+def _hosts(causes: Iterable[Cause]) -> set[str]:
+    return {host for cause in causes for host in cause.hosts}
+
+
+def _with_command(cause: Cause) -> Cause:
+    command = COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:SHOWN]))
+    return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
 
 def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
@@ -79,14 +131,19 @@ def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
         yield Cause(finding.check, titles[finding.check], (finding.host,), finding.message, finding.fix)
 
 
-def _problems(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
-    """Full disks, and services that keep exiting; not those that exit because of the disk, or on hosts whose trouble is
-    explained."""
+def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) -> Iterator[Cause]:
+    """Full disks, and services that keep exiting; not those that exit because of the disk or a port that is taken, or
+    on hosts whose trouble is explained."""
     for host in status.hosts:
         full = [problem for problem in host.problems if problem.cause == NO_SPACE]
         for problem in full or ([] if host.host in explained else host.problems):
-            what = "full disk" if problem.cause == NO_SPACE else "service keeps exiting"
-            yield Cause(problem.cause, what, (host.host,), problem.message, problem.fix)
+            if host.host in port_taken and "address already in use" in problem.message.lower():
+                continue
+            what, fix = "full disk" if problem.cause == NO_SPACE else "service keeps exiting", problem.fix
+            if "Incompatible agent info" in problem.message:
+                what = "agent refuses its configuration"
+                fix = f"`{BOOTSTRAP}`, with the attributes, resources and port that it had before in the inventory"
+            yield Cause(problem.cause, what, (host.host,), problem.message, fix)
 
 
 def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
@@ -101,16 +158,24 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
         return
     tls = cluster.mesos.tls
     for host in cluster.hosts if tls else ():
-        if tls and host.certificate and (cause := _certificate(host.certificate, host.name, tls.certificate, now)):
-            yield cause
+        if tls and host.certificate:
+            yield from _certificate(host.certificate, host.name, f"replace {tls.certificate}, then {BOOTSTRAP}", now)
 
 
-def _certificate(pem: str, host: str, path: str, now: datetime) -> Cause | None:
+def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:
+    for name, pem in certificates.items():
+        if name not in explained:
+            yield from _certificate(pem, name, BOOTSTRAP, now)
+
+
+def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Cause]:
     try:
         end = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError as error:
-        return Cause("certificate", "invalid certificate", (host,), str(error), f"replace {path}, then {BOOTSTRAP}")
-    return _ending(end, host, f"replace {path}, then {BOOTSTRAP}", now)
+        yield Cause("certificate", "invalid certificate", (host,), str(error), fix)
+        return
+    if cause := _ending(end, host, fix, now):
+        yield cause
 
 
 def _ending(end: datetime, host: str, fix: str, now: datetime) -> Cause | None:
@@ -120,21 +185,57 @@ def _ending(end: datetime, host: str, fix: str, now: datetime) -> Cause | None:
     return Cause("certificate", what, (host,), f"valid until {end:%Y-%m-%d}", fix)
 
 
-def _configuration(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
-    """Servers that are configured for another ensemble or another path in ZooKeeper than the inventory declares."""
-    ensemble = {host.address for host in cluster.with_role(Role.ZOOKEEPER)}
-    paths = {"master": cluster.mesos.zk_path, "agent": cluster.mesos.zk_path, "marathon": cluster.marathon.zk_path}
+def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
+    """Servers that are configured for another ensemble than the inventory declares."""
+    ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
+    split = {refusal.where: refusal for refusal in zookeeper_split.refusals(cluster, facts)}
     for name, its in facts.items():
-        host = cluster.host(name)
         peers = {peer.address.strip("[]") for peer in its.zookeeper.peers.values()}
-        if host.has(Role.ZOOKEEPER) and peers and peers != {address.strip("[]") for address in ensemble}:
+        if name in split:
+            yield Cause("ensemble", "split from the ensemble", (name,), split[name].what, split[name].fix)
+        elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:
             evidence = f"zoo.cfg has the servers {_list(peers)}, the inventory {_list(ensemble)}"
             yield Cause("ensemble", "configured for another ensemble", (name,), evidence, BOOTSTRAP)
-        for program, declared in paths.items():
-            configured = getattr(its.mesos, program)
-            if configured and configured.zk_path and host.has(Role(program)) and configured.zk_path != declared:
-                evidence = f"{program} uses {configured.zk_path}, the inventory declares {declared}"
-                yield Cause("zk-path", "wrong path in ZooKeeper", (name,), evidence, BOOTSTRAP)
+
+
+def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
+    """Programs that keep their state, or look for the masters, at another path than the inventory declares."""
+
+    def configured(role: Role) -> dict[str, Configured]:
+        found = {name: getattr(its.mesos, role) for name, its in facts.items() if cluster.host(name).has(role)}
+        return {name: program for name, program in found.items() if program}
+
+    what = "wrong path in ZooKeeper"
+    for role, key, declared, refusal in (
+        (Role.MASTER, "mesos", cluster.mesos.zk_path, "mesos-registry"),
+        (Role.MARATHON, "marathon", cluster.marathon.zk_path, "marathon-zk-path"),
+    ):
+        paths = {name: program.zk_path for name, program in configured(role).items() if program.zk_path}
+        most_agree = 2 * list(paths.values()).count(declared) > len(cluster.with_role(role))
+        for name, path in paths.items():
+            if path != declared:
+                fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
+                if not most_agree:
+                    fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
+                yield Cause("zk-path", what, (name,), f"{role} uses {path}, the inventory declares {declared}", fix)
+    known = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
+    for role in (Role.AGENT, Role.MARATHON):
+        for name, program in configured(role).items():
+            if program.masters_path not in known:
+                evidence = f"{role} looks for the masters at {program.masters_path}, not at {cluster.mesos.zk_path}"
+                yield Cause("zk-path", what, (name,), evidence, BOOTSTRAP)
+
+
+def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
+    """Agents that run, and are not registered although a master leads."""
+    masters = status.healths.get("masters")
+    if not (isinstance(masters, Masters) and masters.leaders):
+        return
+    for host in status.hosts:
+        standing = host.standings.get(Role.AGENT)
+        if standing and not standing.columns[0] and host.host not in explained:
+            evidence = f"it runs, but the leading master on {masters.leaders[0]} does not list it"
+            yield Cause("unregistered", "agent is not registered", (host.host,), evidence, "")
 
 
 def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
@@ -159,16 +260,29 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
     for component in COMPONENTS:
         health = status.healths.get(component.probe.summary_key)
         hosts = tuple(host.name for host in cluster.with_role(component.role))
+        if isinstance(health, Masters):
+            absent = sum(host.name in explained for host in cluster.with_role(Role.AGENT))
+            if replace(health, agents=health.agents + absent).healthy:
+                continue  # the masters only miss agents that are listed already
         if health and not health.healthy and not explained.intersection(hosts):
             told = health.describe(unasked)
             evidence = "; ".join(filter(None, (told.trouble, told.verdict, *told.details)))
             fix = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
             yield Cause(f"{component.role}-unhealthy", f"{component.title} not healthy", hosts, evidence, fix)
+
+
+def _orphans(status: ClusterStatus) -> Iterator[Cause]:
+    """Frameworks that are gone. Marathon is not among them while it is listed as a cause of its own."""
+    masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
+    address = masters.address if isinstance(masters, Masters) else "MASTER"
     for host in status.hosts:
         state = host.standings.get(Role.MASTER)
-        if isinstance(state, MasterState) and state.disconnected:
-            evidence = f"{state.disconnected} frameworks are disconnected from the master"
-            fix = "start these frameworks again, or end their tasks: mesosctl logs mesos-master names them"
+        if not isinstance(state, MasterState):
+            continue
+        own = bool(marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()))
+        if state.disconnected > own:
+            evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
+            fix = f"start the framework again, or end its tasks: `curl -d frameworkId=ID {address}/teardown`"
             yield Cause("no-owner", "tasks without an owner", (host.host,), evidence, fix)
 
 

@@ -10,13 +10,15 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.x509.oid import NameOID
 
 from mesosctl.engine.check import CheckResult, CheckSeverity
-from mesosctl.engine.doctor import diagnose
+from mesosctl.engine.doctor import diagnose, effects
 from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.report import HostFailure
+from mesosctl.tasks.mesos import master
+from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember, judge
@@ -102,6 +104,57 @@ def test_tasks_without_an_owner():
     alone = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
     state = HostStatus(host="z1", standings={Role.MASTER: MasterState(standing="leader", disconnected=1)})
     assert causes(state, cluster=replace(CLUSTER, hosts=(alone,))) == [("no-owner", ("z1",))]
+
+
+def with_role(role):
+    return replace(CLUSTER, hosts=tuple(replace(each, roles=frozenset({role})) for each in HOSTS))
+
+
+def configured(**programs):
+    return replace(assumed("debian"), mesos=MesosFacts(**programs))
+
+
+def test_an_agent_or_marathon_that_looks_for_the_masters_elsewhere():
+    for role in (Role.AGENT, Role.MARATHON):
+        facts = {"z2": configured(**{role: Configured(masters_path="/other")})}
+        assert causes(cluster=with_role(role), facts=facts) == [("zk-path", ("z2",))]
+
+
+def test_the_fix_of_a_wrong_path_depends_on_the_other_masters():
+    def fix(*paths):
+        facts = {name: configured(master=Configured(zk_path=path)) for name, path in zip(NAMES, paths, strict=True)}
+        return diagnose(with_role(Role.MASTER), facts, (), ClusterStatus(hosts=()))[0].fix
+
+    assert fix("/mesos", "/old", "/mesos").startswith("`mesosctl bootstrap --accept mesos-registry`")
+    assert "set `mesos.zk_path: /old`" in fix("/old", "/old", "/old")
+
+
+def test_an_unregistered_agent_is_not_blamed_on_the_masters():
+    cluster = replace(CLUSTER, hosts=(with_role(Role.MASTER).hosts[0], with_role(Role.AGENT).hosts[1]))
+    hosts = (
+        HostStatus(host="z1", standings={Role.MASTER: MasterState(standing="leader")}),
+        HostStatus(host="z2", standings={Role.AGENT: AgentState(False)}),
+    )
+    [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=hosts, healths={"masters": master.judge(cluster, hosts)}))
+    assert "mesosctl logs mesos-agent --limit z2" in cause.fix
+
+
+def test_a_taken_port_explains_the_service():
+    taken = CheckResult(host="z1", check="ports", severity=CheckSeverity.ERROR, message="2181 is in use")
+    problems = (HostFailure(cause="keeps-ending", message="BindException: Address already in use"),)
+    assert causes(host("z1", "", problems=problems), findings=[taken]) == [("ports", ("z1",))]
+
+
+def test_a_lost_quorum_is_named_after_its_causes():
+    hosts = tuple(host(name, "") for name in NAMES)
+    [line] = effects(ClusterStatus(hosts=hosts, healths={"ensemble": judge(CLUSTER, hosts)}))
+    assert "lost its quorum" in line
+
+
+def test_a_host_that_missed_the_renewal_of_its_certificate():
+    installed = {"z1": certificate(NOW + timedelta(days=90)), "z2": certificate(NOW - timedelta(days=1))}
+    [cause] = diagnose(CLUSTER, {}, (), ClusterStatus(hosts=()), NOW, installed)
+    assert (cause.what, cause.hosts) == ("expired certificate", ("z2",))
 
 
 def certificate(end):
