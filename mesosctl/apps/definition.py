@@ -15,6 +15,7 @@ from typing import Any
 import yaml
 
 from mesosctl.errors import UsageError
+from mesosctl.text import decoded
 
 Json = dict[str, Any]
 STDIN = "-"
@@ -49,7 +50,7 @@ def read(source: str) -> list[Definition]:
     """Read definitions from a file or `-`, standard input. Raises UsageError with the place of an error."""
     name = "standard input" if source == STDIN else source
     try:
-        text = (sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes()).decode("utf-8-sig")
+        text = decoded(sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes())
     except (OSError, UnicodeDecodeError) as error:
         reason = error.strerror if isinstance(error, OSError) else "it is not text in UTF-8"
         raise UsageError(f"cannot be read: {reason}", where=name) from None

@@ -11,6 +11,7 @@ from mesosctl.cli.backup_file import file_options, opened, save, show
 from mesosctl.cli.common import agree, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inventory.find import DEFAULT, VARIABLE
+from mesosctl.text import plural
 
 
 @click.group()
@@ -83,5 +84,7 @@ def import_(file: Path, inventory: Path | None, passphrase: str | None, dry_run:
         raise MesosctlError(
             f"cannot be read or written: {error.strerror}", where=error.filename, fix="correct it, and run this again"
         ) from None
-    click.echo(f"Wrote {len(changes)} files. Next: mesosctl plan {target}")
+    absent = controller.absent(target)
+    first = f"copy {', '.join(map(str, absent))}, which the inventory names, to this machine; then " if absent else ""
+    click.echo(f"Wrote {plural(len(changes), 'file')}. Next: {first}mesosctl plan {target}")
     return ExitCode.OK

@@ -17,6 +17,7 @@ from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.secrets import named_file
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.text import read_text
 
 HOST = "{host}"
 """Stands for the host's name in the path of a file that each host has of its own."""
@@ -119,7 +120,7 @@ def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader)
     path = named_file(pattern.replace(HOST, host.name), reader)
     place = ("mesos", "tls", name)
     try:
-        content = path.read_text(encoding="ascii")
+        content = read_text(path)
     except (OSError, ValueError) as error:
         if reader.require_secrets or name == "certificate":
             reason = error.strerror if isinstance(error, OSError) else "it is not PEM"

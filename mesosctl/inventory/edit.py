@@ -17,6 +17,7 @@ import yaml
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import read_bytes
 from mesosctl.settings import nodes
+from mesosctl.text import decoded, utf16
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
@@ -25,7 +26,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     Raises RefusedError if that cannot be done safely, naming the lines to delete by hand, or if the other hosts would
     not make a valid cluster.
     """
-    data = path.read_bytes() if data is None else data
+    data = _read(path) if data is None else data
     lines = data.splitlines(keepends=True)
     first, end = _lines_of(data, lines, name)
     edited = b"".join(lines[:first] + lines[end:])
@@ -38,7 +39,7 @@ def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool) 
 
     The new host comes in the place of the old one, or after it with `keep`. Raises RefusedError as `without_host` does.
     """
-    data = path.read_bytes()
+    data = _read(path)
     lines = data.splitlines(keepends=True)
     first, end = _lines_of(data, lines, old)
     hosts = yaml.safe_load(data)["hosts"]
@@ -71,7 +72,7 @@ def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
 
 def with_secure(path: Path, value: bool | str) -> bytes:
     """The inventory with this value of `secure`. Raises RefusedError as `without_host` does."""
-    data = path.read_bytes()
+    data = _read(path)
     text = str(value).lower().encode()
     edited, count = re.subn(rb"^(secure:[ \t]*)[^\s#]*", rb"\g<1>" + text, data, flags=re.M)
     if not count:
@@ -84,10 +85,15 @@ def with_secure(path: Path, value: bool | str) -> bytes:
 
 
 def write(path: Path, data: bytes) -> None:
-    """Replace the content of an inventory, whole or not at all; its owner and mode stay. Raises MesosctlError."""
+    """Replace the content of an inventory, whole or not at all; its owner, mode and encoding stay.
+
+    Raises MesosctlError.
+    """
     target = path.resolve()
     temporary = target.with_name(f".{target.name}.{os.getpid()}")
     try:
+        if encoding := utf16(target.read_bytes()):
+            data = f"\ufeff{decoded(data)}".encode(encoding)
         with temporary.open("xb") as file:
             file.write(data)
             file.flush()
@@ -100,6 +106,12 @@ def write(path: Path, data: bytes) -> None:
         raise MesosctlError(f"cannot be written: {error.strerror}", where=str(path)) from None
     finally:
         temporary.unlink(missing_ok=True)
+
+
+def _read(path: Path) -> bytes:
+    """The content of an inventory as UTF-8, in which it is edited."""
+    data = path.read_bytes()
+    return decoded(data).encode() if utf16(data) else data
 
 
 def _lines_of(data: bytes, lines: list[bytes], name: str) -> tuple[int, int]:

@@ -16,7 +16,8 @@ from mesosctl.model import ProxyUrl
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Integer, Kind, ScalarKind, Text, Wrong, describe
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
-from mesosctl.settings.secrets import named_file, resolve
+from mesosctl.settings.secrets import named_file
+from mesosctl.text import read_text
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _HOSTNAME = rf"{_LABEL}(?:\.{_LABEL})*"
@@ -262,7 +263,7 @@ class FileContent(_File):
 
     def _value(self, file: Path, mark: nodes.Mark, reader: SettingsReader) -> Any:
         try:
-            content = file.read_text(encoding="utf-8")
+            content = read_text(file)
             self._check(content)
         except OSError as error:
             return reader.error(mark, f"{file} cannot be read: {error.strerror}")
@@ -294,7 +295,7 @@ class TarballFile(Text):
         text = super().read(node, path, reader)
         if text is INVALID or "://" in text:
             return text
-        file = resolve(text, reader.folder)
+        file = named_file(text, reader)
         if not os.path.isfile(file):  # False for names that no file can have
             return reader.error(node.mark, f"there is no file {file}")
         return str(file.absolute())

@@ -8,13 +8,14 @@ from __future__ import annotations
 import os
 import re
 from pathlib import Path
-from typing import Any
+from typing import Any, BinaryIO
 
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Secret
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe
 from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.text import utf16
 
 LITERAL = "literal"
 PLAIN_TEXT = "the inventory contains a secret in plain text"
@@ -64,7 +65,7 @@ class SecretKind(Kind):
             with path.open("rb") as file:
                 if os.fstat(file.fileno()).st_mode & 0o077:
                     reader.warning(node, f"{path} can be read by others", expected=f"chmod 600 {path}")
-                value = file.read(MAX_SIZE + 1).decode()
+                value = _text(file)
         except (OSError, ValueError) as error:
             if not reader.require_secrets:
                 return Secret(reference, None)
@@ -113,8 +114,8 @@ def secret(reference: str) -> Secret:
         value = os.environ.get(rest)
     elif scheme == "file" and rest:
         try:
-            with resolve(rest, Path()).open(encoding="utf-8") as file:
-                value = file.read(MAX_SIZE).removesuffix("\n").removesuffix("\r")
+            with resolve(rest, Path()).open("rb") as file:
+                value = _text(file)[:MAX_SIZE].removesuffix("\n").removesuffix("\r")
         except (OSError, UnicodeDecodeError) as error:
             reason = error.strerror if isinstance(error, OSError) else "it is not text in UTF-8"
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
@@ -164,6 +165,13 @@ def _secrets(cluster: Cluster) -> list[Secret]:
     for host in cluster.hosts:
         secrets += [host.key, host.ssh.password, host.ssh.passphrase, host.ssh.sudo_password]
     return [secret for secret in secrets if secret is not None]
+
+
+def _text(file: BinaryIO) -> str:
+    """The text of a secret's file; more than MAX_SIZE characters if it is too large. A byte-order mark of UTF-8 stays:
+    it is part of passwords and passphrases that are in use."""
+    data = file.read(4 * (MAX_SIZE + 4))
+    return data.decode("utf-16" if utf16(data) else "utf-8")
 
 
 def _one_line(value: str) -> bool:

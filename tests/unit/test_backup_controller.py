@@ -125,3 +125,13 @@ def test_the_inventory_of_another_cluster_is_not_touched(anna: Machine, bea: Mac
     bea.inventory.write_text(INVENTORY.replace("c1", "c2"))
     with pytest.raises(RefusedError, match="this is the inventory of c2, but the file is of the cluster c1"):
         bea.take(anna.export())
+
+
+def test_both_machines_name_a_tarball_that_is_left_out(anna: Machine, bea: Machine) -> None:
+    (anna.inventory.parent / "zk.tar.gz").write_bytes(bytes(controller.MAX_FILE + 1))
+    with anna.inventory.open("a") as file:
+        file.write(f"zookeeper: {{tarball: {{location: zk.tar.gz, sha256: {'a' * 64}}}}}\n")
+    contents = anna.export()
+    assert "zk.tar.gz" in list(controller.summary(contents, anna.inventory, read(anna.inventory)))[-1]
+    bea.take(contents)
+    assert controller.absent(bea.inventory) == [bea.inventory.parent / "zk.tar.gz"]

@@ -66,6 +66,12 @@ def named(inventory: Path, loaded: Loaded) -> tuple[list[Path], list[Path]]:
     return inside, [path for path in paths if path not in inside]
 
 
+def absent(inventory: Path) -> list[Path]:
+    """The files that an inventory names and this machine lacks, such as tarballs, which are too large for an export."""
+    loaded = read_bytes(inventory.read_bytes(), inventory, require_secrets=False)
+    return [path for path in loaded.files if not os.path.exists(path)]
+
+
 def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str]:
     """Describe the files of a backup and those that it lacks, a line each."""
     yield f"the inventory {inventory}"
