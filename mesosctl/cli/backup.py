@@ -13,7 +13,7 @@ import click
 from mesosctl.cli.backup_file import check_target, file_options, opened, save, show
 from mesosctl.cli.common import RunOptions, agree, ask_login_option, ask_sudo_option, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
-from mesosctl.model import Role
+from mesosctl.model import Cluster, Role
 from mesosctl.tasks.refusal import some
 from mesosctl.text import plural
 from mesosctl.transport import TransportError
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from mesosctl.engine.backup.trees import Lost
     from mesosctl.engine.backup.znodes import ZooKeeper
     from mesosctl.engine.workflow import Step
+    from mesosctl.facts import Facts
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
 STOPPED = ("marathon", "mesos-agent", "mesos-master")
@@ -117,6 +118,11 @@ def restore(
         )
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
     _check_distribution(session, found.data)
+    with session.run("restore") as run:
+        run.gather()
+    if run.report.interrupted:
+        raise KeyboardInterrupt
+    check_hosts(session.cluster, run.facts)
     with znodes.connected(session.cluster) as zookeeper:
         present = trees.read(zookeeper, session.cluster)
     others = trees.interrupted(present)
@@ -247,6 +253,22 @@ def _check_distribution(session: Session, data: Data) -> None:
         raise RefusedError(
             f"the backup is of a cluster with {names[bundled]}, and this one has {names[not bundled]}",
             fix="restore it into a cluster with the same distribution",
+        )
+
+
+def check_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    """Raises MesosctlError for what would otherwise show only after the services have been stopped."""
+    from mesosctl.tasks.safety_checks import zookeeper_state
+
+    if silent := [host.name for host in cluster.hosts if host.roles & DECISIVE and host.name not in facts]:
+        raise MesosctlError(
+            f"{some(silent, 'hosts')} cannot be reached; nothing was changed",
+            fix="mesosctl doctor shows why. Give up a host that is lost for good: mesosctl remove HOST --force",
+        )
+    if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
+        raise MesosctlError(
+            "the masters or Marathon log in to ZooKeeper with other credentials than this machine; nothing was changed",
+            fix="correct zookeeper.credentials; with `secure: true`, import the current state: mesosctl state import",
         )
 
 

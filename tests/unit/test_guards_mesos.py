@@ -13,6 +13,8 @@ from typing import Any
 
 import pytest
 
+from mesosctl.cli.backup import check_hosts
+from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
@@ -448,3 +450,14 @@ def test_flags_that_an_agent_rejects_can_be_undone(rejected: bool, expected: lis
     flags = {**agent_flags(made, made.host("a2")), "attributes": "rack:b"}
     agent = Configured(runtime="bundled", started=True, flags=flags, rejected=rejected)
     assert ids(made, {"a2": in_place(made, "a2", agent=agent)}) == expected
+
+
+def test_a_restore_that_cannot_finish_stops_no_service() -> None:
+    made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
+    servers = {each.name: NEW for each in ENSEMBLE}
+    check_hosts(made, {**servers, "m1": in_place(made, "m1")})
+    with pytest.raises(MesosctlError, match="m1 cannot be reached"):
+        check_hosts(made, servers)
+    other = has(master=Configured(started=True, zookeeper=SERVERS, login="another"))
+    with pytest.raises(MesosctlError, match="other credentials"):
+        check_hosts(made, {**servers, "m1": other})
