@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.cli import COMMANDS
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, checks_page
 
 ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs" / "commands.md").read_text()
@@ -77,3 +77,7 @@ def test_files_that_the_code_names_exist() -> None:
         if not any(file.endswith(f"/{name}") for file in files) and not (ROOT / name).exists()
     ]
     assert not wrong
+
+
+def test_messages_name_the_page_of_the_checks() -> None:
+    assert Path(checks_page()).read_text() == (ROOT / "docs" / "checks.md").read_text()
