@@ -70,13 +70,18 @@ def running() -> DevCluster | None:
     return found if any(found.alive(program) for program in found.processes) else None
 
 
+def refuse_second() -> None:
+    """Raises RefusedError if a cluster is running."""
+    if before := running():
+        raise RefusedError(f"a cluster is running already: {before.urls['marathon']}", fix="stop it: mesosctl dev stop")
+
+
 def start(*, keep: bool) -> DevCluster:
     """Start a cluster, and return once it can run apps. With `keep`, with the state of the last one that was kept.
 
     Raises RefusedError if one is running already, and MesosctlError if a program does not start.
     """
-    if before := running():
-        raise RefusedError(f"a cluster is running already: {before.urls['marathon']}", fix="stop it: mesosctl dev stop")
+    refuse_second()
     home = _file().parent
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
     folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))

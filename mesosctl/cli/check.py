@@ -16,13 +16,21 @@ from pathlib import Path
 import click
 
 from mesosctl.cli.apply import apply, need_terminal
-from mesosctl.cli.common import RunOptions, bundle_option, inventory_option, print_document, run_options, yes_option
+from mesosctl.cli.common import (
+    RunOptions,
+    bundle_option,
+    dry_run_option,
+    inventory_option,
+    print_document,
+    run_options,
+    yes_option,
+)
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import host_list
 from mesosctl.engine import removals
 from mesosctl.engine.check import CHECKS, CheckResult, CheckSeverity, findings, repair
 from mesosctl.engine.workflow import other_members, steps_for
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, checks_page
 from mesosctl.facts import Facts
 from mesosctl.text import plural
 
@@ -33,23 +41,26 @@ COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeve
 @inventory_option
 @bundle_option
 @click.option("--fix", is_flag=True, help="Fix what can be fixed safely, after showing it and asking.")
+@dry_run_option
 @yes_option
 @run_options
-def check(inventory: Path, bundle: Path | None, fix: bool, yes: bool, options: RunOptions) -> ExitCode:
+def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: bool, options: RunOptions) -> ExitCode:
     """Run preflight checks on the hosts; changes nothing.
 
-    Exits with 0 if no check failed (there may be warnings), otherwise with 1. docs/checks.md lists the checks and
-    their ids.
+    Exits with 0 if no check failed (there may be warnings), otherwise with 1. Findings end with the address of
+    the page that explains their ids. With --fix, --dry-run only shows the repairs.
     """
     session = Session(inventory, options, bundle=bundle)
-    if fix and not yes:
-        need_terminal(session, "--yes")
+    if fix and not (yes or dry_run):
+        need_terminal(session, "--yes, or --dry-run")
     found, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, found)):
         if not options.for_programs:
             _show(session, found)
         question = f"Fix this on {len(_hosts(found))} hosts?"
-        report = apply(session, [step], action="check --fix", ask=question, yes=yes)
+        report = apply(session, [step], action="check --fix", ask=question, yes=yes, dry_run=dry_run)
+        if dry_run:
+            return session.finish(report)
         if report.interrupted:
             return ExitCode.INTERRUPTED
         found, _ = _look(session)
@@ -94,6 +105,8 @@ def _show(session: Session, found: Sequence[CheckResult]) -> None:
     for line in _lines(found, width, verbose=session.options.verbose):
         click.echo(line)
     counts = {severity: sum(finding.severity is severity for finding in found) for severity in CheckSeverity}
+    if counts[CheckSeverity.OK] < len(found):
+        click.echo(f"\nThe ids are explained in {checks_page()}")
     hosts = len(_hosts(found))
     verdict = (
         click.style("fit", fg="green", bold=True) if _is_fit(found) else click.style("not fit", fg="red", bold=True)

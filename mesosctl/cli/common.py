@@ -14,7 +14,7 @@ import click
 from click.shell_completion import CompletionItem
 
 from mesosctl.cli.layout import columns
-from mesosctl.errors import RefusedError, UsageError
+from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory
 
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -194,6 +194,15 @@ def yaml_text(document: object) -> str:
     # what JSON would make of it: tuples are lists, and members of an enumeration are texts
     plain = json.loads(json.dumps(document))
     return yaml.safe_dump(plain, sort_keys=False, allow_unicode=True, default_flow_style=None, width=100)
+
+
+def would(change: str, output: str = "text") -> ExitCode:
+    """End the dry run of a command whose plan is one sentence, such as `write inventory.yaml`."""
+    if output == "text":
+        click.echo(f"would {change}")
+    else:
+        print_document({"would": change}, output)
+    return ExitCode.CHANGES_PENDING
 
 
 def confirm(question: str) -> None:

@@ -8,14 +8,16 @@ import time
 import click
 
 from mesosctl import dev as cluster
+from mesosctl.cli.common import dry_run_option, would
 from mesosctl.errors import ExitCode, MesosctlError
 
 
 @click.group(invoke_without_command=True, short_help="Run a cluster on this machine, without root or Docker.")
 @click.option("--keep", is_flag=True, help="Keep apps and their definitions for the next `mesosctl dev --keep`.")
 @click.option("-d", "--detach", is_flag=True, help="Return once the cluster is running; `mesosctl dev stop` ends it.")
+@dry_run_option
 @click.pass_context
-def dev(context: click.Context, keep: bool, detach: bool) -> ExitCode | None:
+def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> ExitCode | None:
     """Run a cluster on this machine, without root or Docker.
 
     Starts a master, an agent and Marathon, prints the addresses of their pages, and stops everything on Ctrl-C. Apps
@@ -24,6 +26,9 @@ def dev(context: click.Context, keep: bool, detach: bool) -> ExitCode | None:
     """
     if context.invoked_subcommand:
         return None
+    if dry_run:
+        cluster.refuse_second()
+        return would("start a master, an agent and Marathon on this machine")
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     begin = time.monotonic()
@@ -46,14 +51,19 @@ def dev(context: click.Context, keep: bool, detach: bool) -> ExitCode | None:
 
 
 @dev.command(short_help="Stop the cluster and its apps.")
-def stop() -> None:
+@dry_run_option
+@click.pass_context
+def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
     found = cluster.running()
     if not found:
         click.echo("no cluster is running")
-        return
+        return ExitCode.OK
+    if dry_run or (context.parent and context.parent.params["dry_run"]):
+        return would("stop the cluster and its apps" + ("" if found.keep else ", and delete its state"))
     cluster.stop(found)
     click.echo("stopped" + ("; its state is kept" if found.keep else ""))
+    return ExitCode.OK
 
 
 def _show(made: cluster.DevCluster, seconds: float, *, detach: bool) -> None:
@@ -61,5 +71,7 @@ def _show(made: cluster.DevCluster, seconds: float, *, detach: bool) -> None:
     click.echo(f"  Marathon  {made.urls['marathon']}")
     click.echo(f"  Mesos     {made.urls['master']}")
     click.echo(f"  logs      {made.folder}\n")
+    if not made.docker:
+        click.echo("This user reaches no Docker engine: apps with images cannot run.")
     click.echo("Run an app:  mesosctl app run --id /hello --cmd 'while date; do sleep 1; done'")
     click.echo("Stop it:     " + ("mesosctl dev stop" if detach else "Ctrl-C"))

@@ -21,10 +21,12 @@ import click
 
 from mesosctl.cli.common import (
     RunOptions,
+    dry_run_option,
     inventory_only_option,
     inventory_option,
     print_document,
     run_options,
+    would,
     yaml_text,
 )
 from mesosctl.cli.session import Session, exit_code
@@ -41,9 +43,10 @@ HOST_COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 @click.command("exec", short_help="Run a command on the hosts.", context_settings={"allow_interspersed_args": False})
 @click.argument("command", nargs=-1, required=True, type=click.UNPROCESSED, metavar="[--] COMMAND...")
 @click.option("--stream", is_flag=True, help="Print each line as it arrives instead of the whole output at the end.")
+@dry_run_option
 @inventory_only_option
 @run_options
-def exec_(command: tuple[str, ...], inventory: Path, stream: bool, options: RunOptions) -> ExitCode:
+def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool, options: RunOptions) -> ExitCode:
     """Run a command on the hosts.
 
     The command runs as root on all hosts in parallel, with empty input. A single argument is run by the shell
@@ -52,6 +55,9 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, options: RunO
     """
     text = command[0] if len(command) == 1 else shlex.join(command)
     session = Session(inventory, options)
+    if dry_run:
+        hosts = host_list((host.name for host in session.limit.hosts), 60)
+        return would(f"run the command as root on {hosts}", options.output)
     told = threading.Lock()
     prefixes = _prefixes(session)
 

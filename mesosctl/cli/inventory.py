@@ -11,6 +11,7 @@ from mesosctl.cli.common import (
     RunOptions,
     ask_login_option,
     ask_sudo_option,
+    dry_run_option,
     inventory_option,
     output_option,
     print_document,
@@ -34,6 +35,7 @@ if TYPE_CHECKING:
 )
 @click.option("--from", "existing", is_flag=True, help="Read a cluster that was set up by hand from these hosts.")
 @click.option("--open", "is_open", is_flag=True, help="Leave out passwords and TLS (`secure: true`).")
+@dry_run_option
 @ask_login_option
 @ask_sudo_option
 @click.pass_context
@@ -44,6 +46,7 @@ def init(
     output: str,
     existing: bool,
     is_open: bool,
+    dry_run: bool,
     ask_login: bool,
     ask_sudo: bool,
 ) -> int:
@@ -56,19 +59,24 @@ def init(
     With --from, the hosts already run a cluster that was set up without mesosctl. They are read over SSH and not
     changed. The inventory describes what they run, so that mesosctl can take the cluster over.
     """
+    from mesosctl.inventory.initial import initial, refuse_existing, targets, write_new
+
+    done = ExitCode.OK
+    if dry_run and output != "-":
+        refuse_existing(Path(output))
+        output, done = "-", ExitCode.CHANGES_PENDING
     if existing:
         from mesosctl.cli.takeover import take_over
 
         given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
-        return take_over(hosts, name if given else None, output, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
+        options = RunOptions(ask_login=ask_login, ask_sudo=ask_sudo)
+        return take_over(hosts, name if given else None, output, options) or done
     if ask_login or ask_sudo:
         raise UsageError("a password is asked for only with --from: otherwise no host is contacted")
-    from mesosctl.inventory.initial import initial, targets, write_new
-
     text = initial(name, targets(hosts), secure=not is_open)
     if output == "-":
         click.echo(text, nl=False)
-        return ExitCode.OK
+        return done
     write_new(Path(output), text)
     click.echo(f"{output} written; next: mesosctl validate {output}")
     return ExitCode.OK

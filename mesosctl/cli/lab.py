@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
@@ -13,9 +13,10 @@ from typing import Any
 import click
 
 from mesosctl import lab as labs
-from mesosctl.cli.common import output_option, print_document
-from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.cli.common import dry_run_option, output_option, print_document, would
+from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.lab.state import Progress
+from mesosctl.text import plural
 
 name_option = click.option("--name", default="lab", show_default=True, metavar="X", help="Name of the lab.")
 
@@ -53,11 +54,19 @@ def lab() -> None:
     help="Debian release of the hosts.",
 )
 @output_option
-def up(hosts: int, name: str, inventory: Path | None, baked: bool, release: str, output: str) -> None:
+@dry_run_option
+def up(
+    hosts: int, name: str, inventory: Path | None, baked: bool, release: str, output: str, dry_run: bool
+) -> ExitCode:
     """Create a lab and print its inventory.
 
     The first lab of a release builds the hosts' image, which takes a few minutes.
     """
+    if dry_run:
+        if _exists(name):
+            click.echo(f"the lab {name} exists already", err=True)
+            return ExitCode.OK
+        return would(f"create the lab {name} with {plural(hosts, 'host')}", output)
     kind = labs.ImageKind.BAKED if baked else labs.ImageKind.PLAIN
     with _progress() as tell:
         made = labs.up(name, hosts, kind, tell, labs.Release(release))
@@ -80,6 +89,7 @@ def up(hosts: int, name: str, inventory: Path | None, baked: bool, release: str,
         click.echo(f"up: {names}; the inventory is {inventory}")
     else:
         click.echo(text, nl=False)
+    return ExitCode.OK
 
 
 @lab.command("list")
@@ -123,65 +133,99 @@ def ssh(name: str, host: str, command: tuple[str, ...]) -> None:
 @lab.command()
 @name_option
 @click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
-def stop(name: str, hosts: tuple[str, ...]) -> None:
+@dry_run_option
+def stop(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Power hosts off without a shutdown."""
+    if dry_run:
+        return would(f"power off {_known(name, hosts)}")
     labs.find(name).stop(*hosts)
     click.echo(f"off: {', '.join(hosts)}")
+    return ExitCode.OK
 
 
 @lab.command()
 @name_option
 @click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
-def start(name: str, hosts: tuple[str, ...]) -> None:
+@dry_run_option
+def start(name: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Power hosts on again and wait for sshd."""
+    if dry_run:
+        return would(f"power on {_known(name, hosts)}")
     labs.find(name).start(*hosts)
     click.echo(f"on: {', '.join(hosts)}")
+    return ExitCode.OK
 
 
 @lab.command()
 @name_option
 @click.argument("a")
 @click.argument("b")
-def partition(name: str, a: str, b: str) -> None:
+@dry_run_option
+def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
     """Cut the network between hosts A and hosts B.
 
     Each is a host name or a list separated by commas. The cut survives a reboot; `mesosctl lab heal` ends it.
     """
+    if dry_run:
+        return would(f"cut {_known(name, a.split(','))} from {_known(name, b.split(','))}")
     labs.find(name).partition(a.split(","), b.split(","))
     click.echo(f"cut: {a} from {b}")
+    return ExitCode.OK
 
 
 @lab.command()
 @name_option
-def heal(name: str) -> None:
+@dry_run_option
+def heal(name: str, dry_run: bool) -> ExitCode:
     """Reconnect all hosts after `mesosctl lab partition`."""
+    if dry_run:
+        return would("reconnect all hosts") if any(labs.find(name).cuts().values()) else ExitCode.OK
     labs.find(name).heal()
     click.echo("healed")
+    return ExitCode.OK
 
 
 @lab.command()
 @name_option
 @click.argument("image")
 @click.argument("hosts", nargs=-1, metavar="[HOST...]")
-def load(name: str, image: str, hosts: tuple[str, ...]) -> None:
+@dry_run_option
+def load(name: str, image: str, hosts: tuple[str, ...], dry_run: bool) -> ExitCode:
     """Copy a Docker image into the Docker engines of hosts.
 
     IMAGE is an image on this machine, so hosts need no registry. Without HOSTs, all hosts with a running engine get it.
     If there is no image named nginx on this machine, one is built from Debian's package.
     """
+    if dry_run:
+        return would(f"load {image} on {_known(name, hosts) or 'all hosts with a running engine'}")
     with _progress() as tell:
         loaded = labs.load(labs.find(name), image, hosts, tell)
     click.echo(f"loaded: {image} on {', '.join(host.name for host in loaded)}")
+    return ExitCode.OK
 
 
 @lab.command()
 @name_option
-def down(name: str) -> None:
+@dry_run_option
+def down(name: str, dry_run: bool) -> ExitCode:
     """Remove a lab.
 
     Removes everything that was created for it, even after a crash, and nothing else.
     """
+    if dry_run:
+        return would(f"remove the lab {name} with all its hosts") if _exists(name) else ExitCode.OK
     click.echo(f"removed the lab {name}" if labs.down(name) else f"there is no lab {name}")
+    return ExitCode.OK
+
+
+def _exists(name: str) -> bool:
+    return any(one.name == name for one in labs.labs())
+
+
+def _known(name: str, hosts: Sequence[str]) -> str:
+    """The names of hosts of a lab. Raises UsageError if it lacks one."""
+    found = labs.find(name)
+    return ", ".join(found.host(host).name for host in hosts)
 
 
 @contextmanager

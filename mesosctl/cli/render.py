@@ -11,8 +11,8 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.common import inventory_option, output_option, print_document
-from mesosctl.errors import RefusedError, UsageError
+from mesosctl.cli.common import dry_run_option, inventory_option, output_option, print_document, would
+from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
@@ -32,8 +32,9 @@ SHARED = "_shared"
     "--family", type=click.Choice(["debian", "redhat"]), default="debian", show_default=True, help="Hosts' OS."
 )
 @click.option("--force", is_flag=True, help="Write into a folder that is not empty.")
+@dry_run_option
 @output_option
-def render(directory: Path, inventory: Path, family: str, force: bool, output: str) -> None:
+def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: bool, output: str) -> ExitCode:
     """Write all files of all hosts into a folder, without contacting a host.
 
     DIR/HOST holds the files laid out as on that host. A block that is added to a shared file is written beside it as
@@ -45,7 +46,11 @@ def render(directory: Path, inventory: Path, family: str, force: bool, output: s
     facts = assumed(family)
     trees = rendered.all_files(cluster, facts)
     shared = _too_large_to_copy(trees)
-    _prepare(directory, force)
+    count = sum(len(files) for files in trees.values())
+    if not dry_run or os.path.exists(directory):
+        _prepare(directory, force)
+    if dry_run:
+        return would(f"write {count} files of {len(trees)} hosts below {directory}", output)
     vault.keep(cluster)
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
@@ -60,10 +65,10 @@ def render(directory: Path, inventory: Path, family: str, force: bool, output: s
         document = {"directory": str(directory), "family": family, "files": found, "shared": list(shared)}
         print_document(document, output)
     else:
-        count = sum(len(files) for files in trees.values())
         click.echo(f"{count} files of {len(trees)} hosts are below {directory}")
         if shared:
             click.echo(f"large files that are the same on all hosts are in {directory / SHARED}")
+    return ExitCode.OK
 
 
 def _prepare(directory: Path, force: bool) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 
 import click
 import pytest
@@ -10,7 +11,7 @@ import pytest
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
 from tests.unit.app_server import serving
-from tests.unit.test_cli import run
+from tests.unit.test_cli import INVENTORY, run
 
 READS = {
     *(
@@ -21,20 +22,16 @@ READS = {
         "audit",
         "bundle show",
         "bundle verify",
-        "check",
         "completion",
         "doctor",
         "example",
     ),
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
-    *("status", "validate", "verify"),
+    *("status", "validate", "verify", "lab list"),
 }
-LOCAL = {"init", "render"}
-"""These write new files that the user names."""
-THROW_AWAY = ("dev", "lab")
-"""Clusters and hosts on this machine, made to be removed."""
-OF_THE_OPERATOR = {"exec", "ssh"}
-"""These run what the operator types."""
+ASKS_FIRST = {"bundle create"}
+"""It shows its plan, and writes a file that the user names."""
+LOGINS = {"lab ssh", "ssh"}
 
 
 def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.Command]]:
@@ -48,9 +45,9 @@ def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.
 
 
 def test_every_command_that_changes_something_has_it() -> None:
-    found = {name for name, command in commands(root) if not name.startswith(THROW_AWAY)}
+    found = {name for name, command in commands(root)}
     dry = {name for name, command in commands(root) if any("--dry-run" in each.opts for each in command.params)}
-    assert found - dry == READS | LOCAL | OF_THE_OPERATOR
+    assert found - dry - ASKS_FIRST == READS | LOGINS
 
 
 @pytest.mark.parametrize(
@@ -67,3 +64,14 @@ def test_of_an_app(words: list[str], code: ExitCode, said: str) -> None:
         done = run("app", *words, "--dry-run", "--marathon", asked.url)
     assert (done.returncode, done.stdout.strip()) == (code, said), done.stderr
     assert {method for method, *_ in asked.requests} == {"GET"}
+
+
+@pytest.mark.parametrize("words", ["init -n -o new.yaml 192.0.2.1", "render -n out", "exec -n true", "dev -n"])
+def test_nothing_is_written(words: str, tmp_path: Path) -> None:
+    inventory = tmp_path / "inventory.yaml"
+    inventory.write_text(INVENTORY)
+    arguments = [str(tmp_path / word) if word in ("new.yaml", "out") else word for word in words.split()]
+    done = run(*arguments, MESOSCTL_STATE=str(tmp_path / "state"), MESOSCTL_INVENTORY=str(inventory))
+    assert done.returncode == ExitCode.CHANGES_PENDING, done.stderr
+    assert done.stdout
+    assert list(tmp_path.iterdir()) == [inventory]
