@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli import versions
 from mesosctl.cli.apply import apply, change_options, need_terminal, show_changes
 from mesosctl.cli.common import (
     RunOptions,
@@ -18,6 +19,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.keys import TO_BE_MADE, locked_out, make_keys
 from mesosctl.cli.session import STAGE_NAMES, Session
+from mesosctl.cli.summary import host_list, versions_text
 from mesosctl.engine import reset as engine
 from mesosctl.engine import workflow
 from mesosctl.errors import ExitCode, RefusedError
@@ -55,6 +57,8 @@ def _plan(session: Session, accepted: Sequence[str]) -> ExitCode:
     report = session.execute(steps, Mode(write=False, diff=True), action="plan", accepted=accepted, quiet=True)
     if not session.options.for_programs:
         show_changes(report, steps, diffs=True)
+        if new := versions.new_zookeeper(session.cluster, report):
+            click.echo(f"\nInstalls ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
     return session.finish(report)
 
 

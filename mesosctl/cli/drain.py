@@ -76,7 +76,7 @@ def undrain(host: str, dry_run: bool, site: Site) -> ExitCode:
         click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")
         return ExitCode.CHANGES_PENDING if drained else ExitCode.OK
     apps.undo(master, site.marathon, agent, notes)
-    click.echo(f"{host} gets tasks again")
+    click.echo(f"{host} gets tasks again; those that have moved stay where they are. Next: mesosctl status")
     return ExitCode.OK
 
 

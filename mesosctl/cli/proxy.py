@@ -114,6 +114,8 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
         width = shutil.get_terminal_size((100, 40)).columns
         for line in _settings(settings, width):
             click.echo(line)
+        if settings and not any(settings.values()):
+            click.echo("no proxy is declared or set")
         _print_failures(run.report)
     fine = all(setting.as_declared for found in settings.values() for setting in found)
     return exit_code(run.report) or (ExitCode.OK if fine else ExitCode.FAILED)

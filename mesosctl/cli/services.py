@@ -34,12 +34,13 @@ from mesosctl.engine import services
 from mesosctl.engine.logs import service_named
 from mesosctl.engine.status import ClusterStatus, gather
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
+from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.text import plural
 
 NONE = "none"
@@ -121,7 +122,10 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
         dry_run=dry_run,
         diff=diff,
     )
-    return session.finish(report)
+    code = session.finish(report)
+    if not (dry_run or options.for_programs or report.interrupted):
+        click.echo(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}")
+    return code
 
 
 @click.command(short_help="Show each host's services, ZooKeeper's quorum, the leading master and Marathon.")
@@ -234,6 +238,8 @@ def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
     if ports := _open_ports(session):
         yield f"Open without a password: ports {', '.join(map(str, ports))}; see mesosctl check"
     yield from login_lines(session.cluster)
+    if not found.green:
+        yield "mesosctl doctor names the causes and their fixes"
     yield f"status {session.cluster.name}: {overall}"
 
 
@@ -246,12 +252,15 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
 
 
 def _versions(hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """The version of Mesos on the hosts, or each version with its hosts, and the one that a rollback restores."""
+    """The versions of Mesos and ZooKeeper, or each version with its hosts, and the one that a rollback restores."""
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
     builds = Counter(version for version, _ in set(releases.values()))
     versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
     if versions:
         yield f"Version of Mesos: {versions_text(versions)}"
+    servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
+    if serving := {name: it.version for name, it in servers.items() if isinstance(it, ZooKeeperMember) and it.version}:
+        yield f"Version of ZooKeeper: {versions_text(serving)}"
     if former := {host.host: host.former_version for host in hosts if host.former_version}:
         changed = any(host.former_version not in ("", host.version) for host in hosts)
         since = f" from {versions_text(former)}" if changed else ""

@@ -92,7 +92,7 @@ def upgrade(
     if report.failed:
         return _give_back(session, report, before, first)
     if len(first) < len(session.limit.hosts):
-        report = session.execute(steps, APPLY, action="upgrade")
+        report = with_canaries(session.execute(steps, APPLY, action="upgrade"), report)
     code = session.finish(report)
     if not options.for_programs:
         again = f"run this again, or return to the former version: {ROLL_BACK}"
@@ -138,6 +138,7 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
     )
     code = session.finish(report)
     if code in (ExitCode.OK, ExitCode.FAILED) and not options.for_programs:
+        click.echo("\nGo back to the former inventory and mesosctl too, or `bootstrap` upgrades again.")
         click.echo(f"\nNext: {'mesosctl status' if code is ExitCode.OK else f'run this again: {ROLL_BACK}'}")
     return code
 
@@ -257,6 +258,13 @@ def _on(session: Session, hosts: Sequence[Host], steps: Sequence[Step], action: 
         return session.execute(steps, APPLY, action=action, guarded=guarded)
     finally:
         session.limit = everywhere
+
+
+def with_canaries(report: Report, first: Report) -> Report:
+    """The report of all hosts, with the changes of those that went first: by now they had nothing left to change."""
+    idle = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
+    hosts = report.hosts | {name: host for name, host in first.hosts.items() if name in idle}
+    return replace(report, hosts=hosts, seconds=first.seconds + report.seconds)
 
 
 def _judge(session: Session, report: Report, before: VersionsFound, first: Sequence[Host]) -> None:

@@ -127,11 +127,17 @@ def forward(cluster: Cluster, plan: Report, found: Mapping[str, HostStatus], pac
     releases = _pending(plan, f"link {CURRENT}")
     new = {name: message.removeprefix("link to ") for name, message in releases.items()}
     yield from _mesos(found, {name: (re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new.items()})
-    if cluster.zookeeper.tarball and (hosts := _pending(plan, f"archive {HOME}")):
-        file = cluster.zookeeper.tarball.location.rpartition("/")[2]
-        version = re.search(r"\d+(\.\d+)+", file)
-        yield from _zookeeper(found, dict.fromkeys(hosts, version[0] if version else file))
+    yield from _zookeeper(found, new_zookeeper(cluster, plan))
     yield from _packages(packages)
+
+
+def new_zookeeper(cluster: Cluster, plan: Report) -> dict[str, str]:
+    """The version of ZooKeeper's tarball, by the hosts that do not have it yet."""
+    if not cluster.zookeeper.tarball:
+        return {}
+    file = cluster.zookeeper.tarball.location.rpartition("/")[2]
+    version = re.search(r"\d+(\.\d+)+", file)
+    return dict.fromkeys(_pending(plan, f"archive {HOME}"), version[0] if version else file)
 
 
 def way_back(found: Mapping[str, HostStatus], former: Former) -> Iterator[str]:

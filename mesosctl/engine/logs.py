@@ -43,7 +43,7 @@ class LogLine:
 def service_named(name: str) -> Component:
     """The component with that service or role. Raises UsageError if there is none."""
     for component in COMPONENTS:
-        if name in (component.service, component.role):
+        if {name, name.removesuffix("s")} & {component.service, component.role}:
             return component
     known = ", ".join(component.service for component in COMPONENTS)
     raise UsageError(f"there is no service {name}", fix=f"known: {known}")

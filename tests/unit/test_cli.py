@@ -19,6 +19,7 @@ from mesosctl.cli import COMMANDS, main, root
 from mesosctl.cli.completion import limit_words
 from mesosctl.engine import audit, reset
 from mesosctl.engine.limit import Limit, parse
+from mesosctl.engine.logs import service_named
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
@@ -326,3 +327,8 @@ class TestReset:
             "file /opt/marathon/bin/start-marathon",
             "programs of /opt/mesos/current in /usr",
         } <= found.keys()
+
+
+def test_services_may_be_named_in_the_plural() -> None:
+    assert service_named("agents").service == "mesos-agent"
+    assert service_named("mesos-prometheus").service == "mesos-prometheus"

@@ -7,10 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.cli.services import _versions
+from mesosctl.cli.upgrade import with_canaries
 from mesosctl.engine.upgrade import canaries, meant_to_run, not_working, refuse_upgrade
 from mesosctl.errors import RefusedError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
@@ -78,3 +81,23 @@ def test_an_upgrade_adds_no_services() -> None:
     refuse_upgrade(declared, {"h1": facts})
     with pytest.raises(RefusedError, match="h1: marathon not installed yet"):
         refuse_upgrade(declared, {"h1": replace(facts, enabled=SERVICES - {"marathon"})})
+
+
+def test_the_summary_counts_the_changes_of_the_first_host() -> None:
+    def report(**statuses: Status) -> Report:
+        found = Report(run_id="r", cluster="c", action="upgrade", seconds=1)
+        for name, each in statuses.items():
+            stage = StageResult(stage="s", results=[Result(resource="r", status=each)])
+            found.hosts[name] = HostReport(host=name, stages=[stage])
+        return found
+
+    whole = with_canaries(report(h1=Status.CHANGED, h2=Status.OK), report(h2=Status.CHANGED))
+    assert (whole.count(Status.CHANGED), whole.seconds) == (2, 2)
+
+
+def test_status_names_the_versions_of_zookeeper() -> None:
+    hosts = [
+        HostStatus(host=name, standings={Role.ZOOKEEPER: ZooKeeperMember(mode="follower", version=version)})
+        for name, version in (("h1", "3.8.0"), ("h2", "3.9.2"))
+    ]
+    assert list(_versions(hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
