@@ -99,9 +99,14 @@ class RunLines:
         """Prints, and ignores a reader that went away (`| head`): it must not end a run that changes hosts."""
         if not self._broken:
             try:
-                click.echo(line)
+                echo(line)
             except BrokenPipeError:
                 self._broken = True
+
+
+def echo(line: str) -> None:
+    """Print from a worker thread. It lacks click's context, which turns colours off for NO_COLOR."""
+    click.echo(line, color=False if os.environ.get("NO_COLOR") else None)
 
 
 def paint(status: Status) -> str:

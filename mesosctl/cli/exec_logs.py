@@ -29,6 +29,7 @@ from mesosctl.cli.common import (
     would,
     yaml_text,
 )
+from mesosctl.cli.display import echo
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.cli.summary import host_list
 from mesosctl.engine import logs as log
@@ -64,7 +65,7 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
     def on_line(host: str, line: str) -> None:
         if stream and not options.for_programs:
             with told:
-                click.echo(f"{prefixes[host]}{line}")
+                echo(f"{prefixes[host]}{line}")
 
     with session.run("exec") as run:
         outcomes = execute(run, text, on_line)
@@ -145,7 +146,7 @@ def logs(service: str, inventory: Path, lines: int, since: str | None, follow: b
         elif options.output == "yaml":
             click.echo(f"---\n{yaml_text(asdict(entry))}", nl=False)
         else:
-            click.echo(f"{prefixes[entry.host]}{_text(entry)}")
+            echo(f"{prefixes[entry.host]}{_text(entry)}")
 
     entries: list[LogLine] = []
     with session.run("logs") as run:

@@ -1,9 +1,13 @@
 """Tables and long lines fit the terminal, and lose nothing."""
 
+import sys
+
 import click
 import pytest
 
+from mesosctl.cli.display import RunLines
 from mesosctl.cli.layout import columns, wrapped
+from mesosctl.report import Result, Status
 
 ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the inventory")
 
@@ -21,3 +25,11 @@ def test_colours_take_no_room_and_commands_stay_whole(monkeypatch):
     monkeypatch.setenv("COLUMNS", "20")
     text = wrapped(f"{click.style('not green', fg='red')}, so run `mesosctl doctor --limit h1` now")
     assert click.unstyle(text) == "not green, so run\n  `mesosctl doctor --limit h1`\n  now"
+
+
+@pytest.mark.parametrize("no_colour", ["", "1"])
+def test_no_color_holds_for_the_lines_of_worker_threads(monkeypatch, capsys, no_colour):
+    monkeypatch.setenv("NO_COLOR", no_colour)
+    monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
+    RunLines(verbose=False).result("h1", "s", Result(resource="r", status=Status.CHANGED))
+    assert ("\x1b" in capsys.readouterr().out) == (not no_colour)
