@@ -54,7 +54,8 @@ def audit(inventory: Path, last: int, run_id: str | None, everyone: bool, option
     elif run_id:
         _show(found[0])
     elif found:
-        table([COLUMNS, *(_row(record) for record in found)])
+        rows = [COLUMNS, *(_row(record) for record in found)]
+        table(rows if any(row[-1] for row in rows[1:]) else [row[:-1] for row in rows])
     else:
         click.echo(f"no runs on {cluster.name} yet", err=True)
     return code

@@ -179,7 +179,10 @@ def partition(name: str, a: str, b: str, dry_run: bool) -> ExitCode:
 def heal(name: str, dry_run: bool) -> ExitCode:
     """Reconnect all hosts after `mesosctl lab partition`."""
     if dry_run:
-        return would("reconnect all hosts") if any(labs.find(name).cuts().values()) else ExitCode.OK
+        if any(labs.find(name).cuts().values()):
+            return would("reconnect all hosts")
+        click.echo("no host is cut off")
+        return ExitCode.OK
     labs.find(name).heal()
     click.echo("healed")
     return ExitCode.OK
@@ -213,7 +216,10 @@ def down(name: str, dry_run: bool) -> ExitCode:
     Removes everything that was created for it, even after a crash, and nothing else.
     """
     if dry_run:
-        return would(f"remove the lab {name} with all its hosts") if _exists(name) else ExitCode.OK
+        if _exists(name):
+            return would(f"remove the lab {name} with all its hosts")
+        click.echo(f"there is no lab {name}")
+        return ExitCode.OK
     click.echo(f"removed the lab {name}" if labs.down(name) else f"there is no lab {name}")
     return ExitCode.OK
 
