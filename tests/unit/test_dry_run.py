@@ -29,8 +29,6 @@ READS = {
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
     *("status", "validate", "verify", "lab list"),
 }
-ASKS_FIRST = {"bundle create"}
-"""It shows its plan, and writes a file that the user names."""
 LOGINS = {"lab ssh", "ssh"}
 
 
@@ -47,7 +45,7 @@ def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.
 def test_every_command_that_changes_something_has_it() -> None:
     found = {name for name, command in commands(root)}
     dry = {name for name, command in commands(root) if any("--dry-run" in each.opts for each in command.params)}
-    assert found - dry - ASKS_FIRST == READS | LOGINS
+    assert found - dry == READS | LOGINS
 
 
 @pytest.mark.parametrize(
