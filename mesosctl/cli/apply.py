@@ -52,11 +52,12 @@ def apply(
     def run(action: str, mode: Mode, *, quiet: bool = False) -> Report:
         return session.execute(steps, mode, action=action, guarded=guarded, accepted=accepted, quiet=quiet)
 
+    in_order = steps[::-1] if revert else steps
     if dry_run or not yes:
         diffs = diff or dry_run
         report = run(preview or action, Mode(write=False, revert=revert, diff=diffs), quiet=True)
         if not session.options.for_programs:
-            show_changes(report, steps, diffs=diffs)
+            show_changes(report, in_order, diffs=diffs)
         if dry_run or report.interrupted or not report.count(Status.PENDING):
             return report
         if guarded:
@@ -67,7 +68,7 @@ def apply(
             ask()
     report = run(action, Mode(write=True, revert=revert, diff=diff))
     if diff and not session.options.for_programs:
-        show_changes(report, steps, diffs=True)
+        show_changes(report, in_order, diffs=True)
     return report
 
 
@@ -79,7 +80,7 @@ def need_terminal(session: Session, instead: str) -> None:
 
 def show_changes(report: Report, steps: Sequence[Step], *, diffs: bool) -> None:
     """Print the changes that were made, or would be."""
-    titles = {stage.name: stage.title for stage in (PARTS, IMAGES, *(step.stage for step in steps))}
+    titles = {stage.name: stage.title for stage in (PARTS, *(step.stage for step in steps), IMAGES)}
     width = shutil.get_terminal_size((100, 40)).columns
     for line in changes.lines(report, titles, width, diffs=diffs):
         click.echo(line)

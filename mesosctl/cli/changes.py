@@ -24,11 +24,14 @@ class Change:
 
 
 def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool) -> Iterator[str]:
-    """The changes of a report as lines of text. `titles` has the title of each stage by name."""
-    for stage, changes in grouped(report).items():
+    """The changes of a report as lines of text. `titles` has the title of each stage by name, in the stages' order."""
+    found = grouped(report)
+    # A stage that the run has added, such as a server joining the ensemble, keeps its place.
+    in_order = (stage for stage in titles if stage in found)
+    for stage in [next(in_order) if stage in titles else stage for stage in found]:
         yield ""
         yield click.style(f"{titles.get(stage, stage)} ({stage})", bold=True)
-        for change in changes:
+        for change in found[stage]:
             yield f"  {_headline(change, width)}"
             if diffs and change.result.diff:
                 yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())

@@ -23,6 +23,9 @@ from mesosctl.report import HostFailure, Result, Status
 PER_SECOND = 6
 FRAME = 5
 """Lines that are not rows of hosts: title, header, blank lines, and one to spare."""
+GAP = 2
+STEP_WIDTH = 26
+"""Columns that are kept free for what a host is doing."""
 SLOWEST = 8
 """Hosts named below the counts of a large cluster, at most."""
 
@@ -117,7 +120,7 @@ class LiveView:
 
     def _hosts(self, rows: dict[str, HostRow]) -> Table:
         table = _table()
-        stages = self._board.stages
+        stages = self._stages_that_fit(rows)
         table.add_column("host", no_wrap=True)
         for stage in stages:
             table.add_column(stage, no_wrap=True, min_width=len(stage))
@@ -125,6 +128,19 @@ class LiveView:
         for name, row in rows.items():
             table.add_row(name, *(self._cell(row.cells.get(stage)) for stage in stages), _now(row))
         return table
+
+    def _stages_that_fit(self, rows: dict[str, HostRow]) -> list[str]:
+        """The current stage with as many of its neighbours as the terminal has room for."""
+        stages = self._board.stages
+        begun = [number for number, name in enumerate(stages) if any(name in row.cells for row in rows.values())]
+        current, first, last = max(begun, default=0), 0, len(stages) - 1
+        room = self._console.width - max(map(len, ["host", *rows])) - GAP - STEP_WIDTH
+        while first < last and sum(len(name) + GAP for name in stages[first : last + 1]) > room:
+            if current - first >= last - current:
+                first += 1
+            else:
+                last -= 1
+        return stages[first : last + 1]
 
     def _cell(self, cell: Cell | None) -> RenderableType:
         if cell is None:
@@ -169,7 +185,7 @@ class LiveView:
 
 
 def _table() -> Table:
-    return Table(box=None, padding=(0, 2, 0, 0), header_style="bright_black", expand=True)
+    return Table(box=None, padding=(0, GAP, 0, 0), header_style="bright_black", expand=True)
 
 
 def _now(row: HostRow) -> Text:

@@ -18,6 +18,7 @@ from mesosctl.cli.session import exit_code
 from mesosctl.cli.summary import host_list
 from mesosctl.errors import ExitCode
 from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
+from mesosctl.tasks import STAGES
 
 FULL = HostFailure(cause="no-space", message="cannot write /etc/hosts: 100% of the disk used", fix="free some space")
 
@@ -216,8 +217,27 @@ class TestLive:
         assert len(lines) < height
         assert all(len(line) <= 80 for line in lines)
 
+    @pytest.mark.parametrize("current", range(1, 12))
+    def test_80_columns_show_the_current_stage_and_step(self, current: int) -> None:
+        stages = [stage.name for stage in STAGES]
+        stages[3:3] = ["zookeeper TLS accepted", "zookeeper TLS used", "zookeeper TLS required"]
+        board = Board("secure demo", ["master-1"], stages)
+        for stage in stages[: current + 1]:
+            board.host_started("master-1", stage)
+        board.resource_started("master-1", stages[current], "service zookeeper")
+        lines = drawn(board, 80, 24)
+        assert stages[current] in lines[2]
+        assert lines[3].startswith("master-1")
+        assert "service zookeeper" in lines[3]
+
 
 class TestChanges:
+    def test_stages_are_in_the_order_of_the_run_whichever_host_has_them(self) -> None:
+        first, second = host("h1", Status.PENDING), host("h2", Status.PENDING)
+        first.stages[0].stage, second.stages[0].stage = "marathons", "agents"
+        shown = changes.lines(report(first, second), {"agents": "A", "marathons": "M"}, 80, diffs=False)
+        assert [click.unstyle(line) for line in shown if "(" in line] == ["A (agents)", "M (marathons)"]
+
     def test_the_same_change_is_shown_once(self) -> None:
         diff = "--- /etc/0\n+++ /etc/0\n@@ -0,0 +1 @@\n+line"
         found = report(
