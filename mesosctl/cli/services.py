@@ -261,8 +261,10 @@ def _versions(hosts: Sequence[HostStatus]) -> Iterator[str]:
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
     if serving := {name: it.version for name, it in servers.items() if isinstance(it, ZooKeeperMember) and it.version}:
         yield f"Version of ZooKeeper: {versions_text(serving)}"
-    if former := {host.host: host.former_version for host in hosts if host.former_version}:
-        changed = any(host.former_version not in ("", host.version) for host in hosts)
+    if upgraded := [host for host in hosts if host.former_version]:
+        # A host with ZooKeeper alone has no version of Mesos, before or after.
+        former = {host.host: host.former_version for host in upgraded if host.version}
+        changed = any(host.version not in ("", host.former_version) for host in upgraded)
         since = f" from {versions_text(former)}" if changed else ""
         yield f"Upgrade{since}: mesosctl upgrade --finalize keeps it, mesosctl rollback undoes it"
 
