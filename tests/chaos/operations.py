@@ -60,6 +60,8 @@ class Row:
     """Whether it may move tasks to other agents."""
     before: Callable[[Cluster], object] = lambda cluster: None
     """Prepares the inventory."""
+    note: str = ""
+    """Tells rows with the same command apart."""
 
 
 def roles_of(**changes: str) -> Callable[[Cluster], None]:
@@ -85,13 +87,19 @@ def rows(cluster: Cluster, passphrase: Path, saved: Path) -> list[Row]:
         *(Row(("restart", service, "--yes")) for service in ("zookeeper", "mesos-master", "mesos-agent", "marathon")),
         Row(("drain", "h5", "--yes"), moves=True),
         Row(("undrain", "h5")),
-        Row(("bootstrap", "--yes"), before=roles_of(h4=f"agent {FULL}", h5=f"agent {FULL}")),
-        Row(("bootstrap", "--yes"), before=roles_of(h4="agent", h5="agent")),
-        Row(("replace", "h6", spare, "--yes"), moves=True),
-        Row(("remove", SPARE, "--yes"), moves=True),
-        Row(("backup", str(saved), "--passphrase", f"file:{passphrase}", "--yes")),
         Row(("secure", "--yes")),
         Row(("secure", "--rotate", "--yes")),
+        Row(("bootstrap", "--yes"), before=roles_of(h4=f"agent {FULL}", h5=f"agent {FULL}"), note="3 to 5"),
+        Row(("bootstrap", "--yes"), before=roles_of(h4="agent", h5="agent"), note="5 to 3"),
+        Row(("bootstrap", "--yes"), before=roles_of(h2="marathon", h3="marathon"), note="3 to 1"),
+        Row(("bootstrap", "--yes"), before=roles_of(h2=FULL, h3=FULL), note="1 to 3"),
+        Row(("replace", "h6", spare, "--yes"), moves=True),
+        Row(("remove", SPARE, "--yes"), moves=True),
+        *(
+            Row((*command.split(), str(saved), "--passphrase", f"file:{passphrase}", "--yes"))
+            for command in ("backup", "restore", "state export", "state import")
+        ),
+        Row(("audit", "--all")),
         Row(("status",)),
         Row(("doctor",)),
         Row(("check",)),
@@ -143,7 +151,9 @@ def measure(cluster: Cluster, row: Row, watch: Watch) -> str:
     counts = watch.traffic.counts
     failed = sum(count for (_, good), count in counts.items() if not good)
     ended = len(before - set(watch.tasks))
-    words = " ".join(word for word in row.command if word != "--yes" and "/" not in word)
+    words = " ".join(
+        word for word in (*row.command, row.note) if word not in ("--yes", "--passphrase") and "/" not in word
+    )
     name = "moved" if row.moves else "lost"
     return (
         f"{words:42} {seconds:5.0f} s  {failed} of {sum(counts.values())} failed  {ended} {name}, fewest {watch.fewest}"
