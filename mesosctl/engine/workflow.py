@@ -12,7 +12,7 @@ from mesosctl.engine import ensemble, keys, removals
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.run import Options, Run
 from mesosctl.engine.stage import StageRun
-from mesosctl.errors import RefusedError
+from mesosctl.errors import RefusedError, checks_page
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, TlsPhase
@@ -266,7 +266,7 @@ def refuse(
 def _raise(reasons: Iterable[safety_checks.Refusal]) -> None:
     told = [_told(reason) for reason in reasons]
     if told:
-        raise RefusedError("\n".join(["refused, nothing was changed (docs/checks.md explains the ids):", *told]))
+        raise RefusedError("\n".join([f"refused, nothing was changed ({checks_page()} explains the ids):", *told]))
 
 
 def _told(reason: safety_checks.Refusal) -> str:

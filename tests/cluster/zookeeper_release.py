@@ -7,18 +7,20 @@ import tarfile
 import zipfile
 from pathlib import Path
 
+from mesosctl.tasks.zookeeper.package import TLS_JARS
+
 SHARE = Path("/usr/share/java")
 
 
 def make(folder: Path, version: str = "3.8.0", share: Path = SHARE) -> Path:
-    """The tarball, below `folder`, with all that the server's jar names in its manifest, and the logging.
+    """The tarball, below `folder`, with all that the server's jar names in its manifest, the logging and TLS.
 
     It is called a release of `version`, whatever the jars in `share` are.
     """
     name = f"apache-zookeeper-{version}-bin"
     release = folder / f"{name}.tar.gz"
     jars: set[Path] = set()
-    wanted = ["zookeeper.jar", "slf4j-log4j12.jar", "log4j-1.2.jar"]
+    wanted = ["zookeeper.jar", "slf4j-log4j12.jar", "log4j-1.2.jar", *(f"{name}.jar" for name in TLS_JARS)]
     while wanted:
         jar = share / wanted.pop()
         if jar not in jars and jar.exists():
