@@ -29,6 +29,7 @@ from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.refusal import SHOWN
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
+from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.tasks.zookeeper.component import Ensemble, Verdict
 from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.text import plural
@@ -149,8 +150,10 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
 def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
     if cluster.secure:
         stored = vault.read(ClusterState(cluster.state_dir))
-        for name, its in stored.hosts.items() if stored else ():
-            if cause := _ending(datetime.fromtimestamp(its.until, UTC), name, BOOTSTRAP, now):
+        ends = {name: datetime.fromtimestamp(its.until, UTC) for name, its in stored.hosts.items()} if stored else {}
+        fix = _renewal(cluster, {name for name, end in ends.items() if end <= now})
+        for name, end in ends.items():
+            if cause := _ending(end, name, fix, now):
                 yield cause
         if stored and stored.rotating:
             evidence = "passwords that are being replaced are still accepted"
@@ -160,6 +163,14 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
     for host in cluster.hosts if tls else ():
         if tls and host.certificate:
             yield from _certificate(host.certificate, host.name, f"replace {tls.certificate}, then {BOOTSTRAP}", now)
+
+
+def _renewal(cluster: Cluster, expired: set[str]) -> str:
+    """The commands that renew certificates. A restarted ZooKeeper server would reject peers with expired ones."""
+    servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
+    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:
+        return f"mesosctl stop-cluster && {BOOTSTRAP} && mesosctl start-cluster"
+    return BOOTSTRAP
 
 
 def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:

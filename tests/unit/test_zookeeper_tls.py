@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import subprocess
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from itertools import product
 
 import pytest
@@ -13,13 +13,15 @@ from cryptography import x509
 
 from mesosctl.cli.render import render
 from mesosctl.engine.check import CheckSeverity, zookeeper_tls
+from mesosctl.engine.doctor import diagnose
 from mesosctl.engine.probe import script
+from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import assumed
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import TlsPhase
 from mesosctl.resources.types import File, FileReverted
-from mesosctl.security import certificates
+from mesosctl.security import certificates, vault
 from mesosctl.tasks import resources_of, stage
 from mesosctl.tasks.zookeeper import tls
 
@@ -194,6 +196,14 @@ def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words)
     [finding] = zookeeper_tls.findings(cluster, servers(cluster, phase))
     assert finding.severity is severity
     assert words in finding.message
+
+
+@pytest.mark.parametrize(("more", "days", "stops"), [(SECURE, 799, False), (SECURE, 801, True), (WITHOUT, 801, False)])
+def test_doctor_advises_a_full_stop_once_peers_would_reject_each_other(declare, more, days, stops):
+    cluster = declare(more)
+    vault.keep(cluster)
+    [cause] = diagnose(cluster, {}, (), ClusterStatus(hosts=()), datetime.now(UTC) + timedelta(days=days))
+    assert ("stop-cluster" in cause.fix) is stops
 
 
 def test_authorities_of_the_same_moment_have_different_names():
