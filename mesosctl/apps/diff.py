@@ -60,9 +60,12 @@ class Difference:
     wanted: Any
 
 
-def differences(definition: Json, app: Json) -> list[Difference]:
-    """The fields in which an app that Marathon shows differs from a definition. Those that it omits do not count."""
-    before, after = _update(app, definition, whole=False)
+def differences(definition: Json, app: Json, *, whole: bool = False) -> list[Difference]:
+    """The fields in which an app that Marathon shows differs from a definition.
+
+    Those that it omits count only with `whole`.
+    """
+    before, after = _update(app, definition, whole=whole)
     names = dict.fromkeys((*after, *before))
     return [
         Difference(name, before.get(name), after.get(name)) for name in names if before.get(name) != after.get(name)

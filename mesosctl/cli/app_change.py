@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, complete_id, connection_options, id_argument
 from mesosctl.cli.common import agree, dry_run_option, yes_option
 from mesosctl.errors import ExitCode, RefusedError, UsageError
@@ -31,6 +32,20 @@ class Follow:
         self.wait = wait
         self.timeout = timeout
         self.quiet = quiet
+        self._noted: dict[str, dict[str, object]] = {}
+
+    def note(self, id: str, **fields: object) -> None:
+        """Set fields of an app in the command's document. Values of its definition stay out: they may be secrets."""
+        if id not in self._noted:
+            self._noted[id] = outcome.add("apps", id=id, change="none", fields=[], deployment=None)
+        self._noted[id].update(fields)
+
+    def note_update(self, id: str, app: dict[str, Any], wanted: dict[str, Any], *, whole: bool = False) -> None:
+        """Note which fields of an app differ from a definition."""
+        from mesosctl.apps.diff import differences
+
+        fields = [each.field for each in differences(wanted, app, whole=whole)]
+        self.note(id, change="update" if fields else "none", fields=fields)
 
     def tell(self, line: str) -> None:
         if not self.quiet:
@@ -42,6 +57,8 @@ class Follow:
 
         if deployment:
             title = f"{title}, deployment {deployment.id}"
+            for id in ids:
+                self.note(id, deployment=deployment.id)
         if not self.wait:
             self.tell(title)
             return
@@ -51,8 +68,11 @@ class Follow:
         for id in ids:
             app = picture.apps.get(id)
             self.tell(f"{click.style('✔', fg='green')} {id} is {done}{f': {app.summary}' if app else ''}")
-            for address in app.addresses if app else ():
-                self.tell(f"  {site.reachable(address)}")
+            if app:
+                addresses = [site.reachable(address) for address in app.addresses]
+                self.note(id, instances=app.wanted, running=app.running, healthy=app.healthy, addresses=addresses)
+                for address in addresses:
+                    self.tell(f"  {address}")
 
 
 def follow_options(function: Function) -> Function:
@@ -83,6 +103,7 @@ def timeout_options(function: Any) -> Any:
 
 
 @click.command()
+@outcome.documented("app run")
 @click.argument("files", metavar="[FILE]...", nargs=-1, type=click.Path(allow_dash=True))
 @click.option("--id", metavar="ID", help="Use this id instead of the definition's.")
 @click.option("--instances", type=click.IntRange(min=0), metavar="N", help="Number of instances.")
@@ -125,8 +146,9 @@ def run(
     for definition in definitions:
         for path in fields.check(definition):
             click.echo(f"{definition.source}: Marathon ignores {path}, which it does not know", err=True)
+    outcome.note(apps=[])
     if dry_run:
-        return _show_changes(site, [app for definition in definitions for app in definition.apps])
+        return _show_changes(site, follow, [app for definition in definitions for app in definition.apps])
     begun = [(definition, _begin(site, definition, force, follow)) for definition in definitions]
     for definition, deployment in begun:
         done = "deployed" if deployment else "running"
@@ -134,7 +156,7 @@ def run(
     return ExitCode.OK
 
 
-def _show_changes(site: Site, apps: Sequence[tuple[str, dict[str, Any]]]) -> ExitCode:
+def _show_changes(site: Site, follow: Follow, apps: Sequence[tuple[str, dict[str, Any]]]) -> ExitCode:
     """Show which apps are new, and how the others differ. Raises MarathonError if Marathon would refuse one."""
     from mesosctl.apps.diff import check, diff
     from mesosctl.apps.errors import NotFound
@@ -146,6 +168,10 @@ def _show_changes(site: Site, apps: Sequence[tuple[str, dict[str, Any]]]) -> Exi
         except NotFound:
             app, new = {"id": id}, True
         check(site.marathon, app, body, whole=new)
+        if new:
+            follow.note(id, change="create")
+        else:
+            follow.note_update(id, app, body)
         lines = [f"{id} would be created"] if new else diff(app, body, whole=False)
         for line in lines or [f"{id} already exists and matches the definition"]:
             click.echo(_coloured(line))
@@ -157,22 +183,24 @@ def _begin(site: Site, definition: Definition, force: bool, follow: Follow) -> D
     """The deployment, or None if the app exists as defined. Raises RefusedError if it differs."""
     from mesosctl.apps.errors import Exists
 
+    create = site.marathon.create_group if definition.is_group else site.marathon.create
     try:
-        if definition.is_group:
-            return site.marathon.create_group(definition.body, force=force)
-        return site.marathon.create(definition.body, force=force)
+        deployment = create(definition.body, force=force)
     except Exists:
-        if lines := _other(site, definition):
+        if lines := _other(site, definition, follow):
             fix = f"change it: mesosctl app update {definition.id} {definition.source}"
             if definition.is_group:
                 fix = "change its apps one by one (mesosctl app update), or destroy it first (mesosctl app destroy -g)"
             what = "\n".join([f"{definition.id} already exists with another definition:", *lines])
             raise RefusedError(what, fix=fix) from None
-    follow.tell(f"{definition.id} already exists and matches the definition")
-    return None
+        follow.tell(f"{definition.id} already exists and matches the definition")
+        return None
+    for id in definition.app_ids:
+        follow.note(id, change="create", deployment=deployment.id if deployment else None)
+    return deployment
 
 
-def _other(site: Site, definition: Definition) -> list[str]:
+def _other(site: Site, definition: Definition, follow: Follow) -> list[str]:
     """How the apps of a definition differ from the existing ones, a line each."""
     from mesosctl.apps.diff import differences
     from mesosctl.apps.errors import NotFound
@@ -181,16 +209,20 @@ def _other(site: Site, definition: Definition) -> list[str]:
     lines = []
     for id, body in definition.apps:
         try:
-            found = differences(body, site.marathon.app(id))
+            app = site.marathon.app(id)
         except NotFound:
+            follow.note(id, change="create")
             lines.append(f"  there is no app {id}")
             continue
+        follow.note_update(id, app, body)
+        found = differences(body, app)
         of = f"{id} " if definition.is_group else ""
         lines += [f"  {of}{each.field}: is {short(each.now)}, wanted {short(each.wanted)}" for each in found]
     return lines
 
 
 @click.command()
+@outcome.documented("app scale")
 @id_argument
 @click.argument("instances", metavar="N", type=click.IntRange(min=0))
 @dry_run_option
@@ -203,6 +235,7 @@ def scale(id: str, instances: int, dry_run: bool, force: bool, follow: Follow, s
 
     id = absolute(id)
     present = site.marathon.app(id)["instances"]  # raises an error for an app that an update would create
+    follow.note(id, change="scale" if present != instances else "none", instances_before=present, instances=instances)
     if dry_run:
         click.echo(
             f"{id}: {present} → {instances} instances" if present != instances else f"{id} has {instances} already"
@@ -214,6 +247,7 @@ def scale(id: str, instances: int, dry_run: bool, force: bool, follow: Follow, s
 
 
 @click.command()
+@outcome.documented("app restart")
 @id_argument
 @dry_run_option
 @force_option
@@ -224,8 +258,10 @@ def restart(id: str, dry_run: bool, force: bool, follow: Follow, site: Site) -> 
     from mesosctl.apps.client import absolute
 
     id = absolute(id)
+    follow.note(id, change="restart")
     if dry_run:
         instances = site.marathon.app(id)["instances"]
+        follow.note(id, instances=instances)
         click.echo(f"{id}: {plural(instances, 'instance')} would be replaced")
         return ExitCode.CHANGES_PENDING
     deployment = site.marathon.restart(id, force=force)
@@ -234,6 +270,7 @@ def restart(id: str, dry_run: bool, force: bool, follow: Follow, site: Site) -> 
 
 
 @click.command()
+@outcome.documented("app update")
 @id_argument
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @dry_run_option
@@ -266,6 +303,7 @@ def update(
         click.echo(f"Marathon ignores {path}, which it does not know", err=True)
     if None in wanted.values() and not replace:
         wanted, replace = completed(app, wanted), True
+    follow.note_update(id, app, wanted, whole=replace)
     if dry_run:
         from mesosctl.apps.diff import check, diff
 
@@ -280,6 +318,7 @@ def update(
 
 
 @click.command()
+@outcome.documented("app destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @click.option("-g", "--group", is_flag=True, help="The ids are groups: destroy all their apps.")
 @dry_run_option
@@ -299,6 +338,9 @@ def destroy(
     for id in map(absolute, ids):
         below[id] = [name for name, _ in apps_of(marathon.group(id))] if group else [str(marathon.app(id)["id"])]
     names = [name for each in below.values() for name in each]
+    outcome.note(apps=[], groups=list(below) if group else [])
+    for name in names:
+        follow.note(name, change="destroy")
     if dry_run:
         for name in names or below:
             click.echo(f"{name} would be destroyed")

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from mesosctl.cli import outcome
 from mesosctl.cli.backup_file import check_target, file_options, opened, save, show
 from mesosctl.cli.common import RunOptions, agree, ask_login_option, ask_sudo_option, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
@@ -44,6 +45,7 @@ SETTLED_SECONDS = 5
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
+@outcome.documented("backup")
 @inventory_only_option
 @file_options
 @ask_login_option
@@ -78,6 +80,7 @@ def backup(
 
 
 @click.command(short_help="Put the apps and settings of a backup into a cluster.")
+@outcome.documented("restore")
 @inventory_only_option
 @click.option(
     "--accept",
@@ -117,6 +120,7 @@ def restore(
             fix=f"take it over with: mesosctl state import {file}",
         )
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
+    outcome.note(cluster=session.cluster.name)
     _check_distribution(session, found.data)
     with session.run("restore") as run:
         run.gather()
@@ -126,9 +130,16 @@ def restore(
     with znodes.connected(session.cluster) as zookeeper:
         present = trees.read(zookeeper, session.cluster)
     others = trees.interrupted(present)
+    lost = trees.lost(present, found.data)
+    outcome.note(
+        resumed=others is not None,
+        lost={"apps": list(lost.apps), "settings": list(lost.settings)},
+        tasks=dict(trees.tasks(found.data)),
+        empty_volumes=list(trees.without_volumes(found.data, present)) if trees.agents(present) else [],
+    )
     if others is None:
         others = trees.missing(found.data, present)
-        check_lost(trees.lost(present, found.data), accept, found.when)
+        check_lost(lost, accept, found.when)
     else:
         click.echo("Continues a restore that was interrupted.")
     show(
@@ -162,6 +173,7 @@ def _restore(session: Session, data: Data, others: list[str]) -> ExitCode:
     click.echo("Writing Marathon's state")
     with _writing(session) as zookeeper:
         empty = trees.write_marathon(zookeeper, cluster, data)
+    outcome.note(empty_volumes=list(empty))
     if empty:
         click.echo(f"{some(empty, 'in all')}: starts with an empty volume, as its agent is not here")
     rest = [step for step in services.start_steps() if step.stage.name not in BEFORE_MARATHON]

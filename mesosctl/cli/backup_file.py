@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import sys
+import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
+from mesosctl.cli import outcome
 from mesosctl.cli.common import agree, yes_option
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.model import Secret
@@ -46,7 +48,23 @@ def opened(file: Path, reference: str | None) -> Contents:
     from mesosctl.engine.backup import contents, sealed
 
     data = sealed.read(file)
-    return contents.read(data, _passphrase(reference, twice=False), file)
+    found = contents.read(data, _passphrase(reference, twice=False), file)
+    _note(file, found)
+    return found
+
+
+def _note(file: Path, found: Contents) -> None:
+    """Put the names of what a backup holds into the command's document."""
+    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(found.made))
+    held = {"cluster": found.cluster, "made": made, "by": found.by, "files": [*found.files], "state": [*found.state]}
+    if found.data:
+        from mesosctl.engine.backup import trees
+
+        held["apps"] = sorted(trees.apps(found.data))
+        held["settings"] = list(trees.settings(found.data))
+        held["znodes"] = list(trees.names(found.data))
+        held["omitted_znodes"] = list(found.data.foreign)
+    outcome.note(cluster=found.cluster, file=str(file), contents=held)
 
 
 def check_target(file: Path) -> str:
@@ -76,6 +94,8 @@ def save(
     from mesosctl.engine.backup import contents
 
     replaces = check_target(file)
+    _note(file, found)
+    outcome.note(replaces=bool(replaces), bytes=None)
     show(f"{file} will hold of {found.cluster}:", held)
     if replaces:
         click.echo(replaces)
@@ -84,6 +104,7 @@ def save(
     if replaces:
         agree("Replace it?", yes)
     written = contents.write(file, found, new_passphrase(passphrase))
+    outcome.note(bytes=written)
     click.echo(f"Wrote {file} ({size(written)}). {after}")
     return ExitCode.OK
 

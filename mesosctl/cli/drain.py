@@ -8,6 +8,7 @@ from pathlib import Path
 import click
 
 from mesosctl.apps import drain as apps
+from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import agree, dry_run_option, yes_option
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -25,6 +26,7 @@ timeout_option = click.option(
 
 
 @click.command(short_help="Move all tasks of an agent to other agents.")
+@outcome.documented("drain")
 @click.argument("host")
 @dry_run_option
 @yes_option
@@ -39,6 +41,8 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> Ex
     cluster, machine = _agent_host(site, host)
     master = site.master()
     found = apps.plan(master, site.marathon, cluster, machine)
+    outcome.note(was_drained=found.agent.state == "DRAINED")
+    note_moves(found)
     if found.agent.state == "DRAINED" and not found.moves:
         click.echo(f"{host} is drained already")
         return ExitCode.OK
@@ -63,6 +67,7 @@ def move_tasks(site: Site, cluster: Cluster, host: Host, found: apps.Plan, timeo
 
 
 @click.command(short_help="Let a drained agent run tasks again.")
+@outcome.documented("undrain")
 @click.argument("host")
 @dry_run_option
 @connection_options
@@ -71,8 +76,9 @@ def undrain(host: str, dry_run: bool, site: Site) -> ExitCode:
     cluster, machine = _agent_host(site, host)
     master = site.master()
     agent, notes = master.agent(cluster, machine), _notes(cluster, host)
+    drained = agent.deactivated or notes.exists()
+    outcome.note(was_drained=drained)
     if dry_run:
-        drained = agent.deactivated or notes.exists()
         click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")
         return ExitCode.CHANGES_PENDING if drained else ExitCode.OK
     apps.undo(master, site.marathon, agent, notes)
@@ -87,11 +93,21 @@ def _agent_host(site: Site, name: str) -> tuple[Cluster, Host]:
     if not cluster.has_host(name) or not cluster.host(name).has(Role.AGENT):
         agents = ", ".join(host.name for host in cluster.with_role(Role.AGENT))
         raise UsageError(f"the inventory has no agent {name}", fix=f"known: {agents}")
+    outcome.note(cluster=cluster.name, host=name)
     return cluster, cluster.host(name)
 
 
 def _notes(cluster: Cluster, host: str) -> Path:
     return ClusterState(cluster.state_dir).folder / f"drain-{host}.json"
+
+
+def note_moves(plan: apps.Plan | None) -> None:
+    """Put into the command's document what moves, and what is killed. Without a plan that is nothing."""
+    outcome.note(apps=[], frameworks=plan.others if plan else [])
+    for move in plan.moves if plan else ():
+        outcome.add(
+            "apps", id=move.app, instances=move.instances, tasks=move.tasks, killed=bool(move.stuck), reason=move.stuck
+        )
 
 
 def show_moves(plan: apps.Plan) -> None:

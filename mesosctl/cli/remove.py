@@ -14,9 +14,10 @@ from typing import Any, TypeVar
 import click
 
 from mesosctl.apps import drain as apps
+from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, agree, dry_run_option, yes_option
-from mesosctl.cli.drain import move_tasks, show_moves, timeout_option
+from mesosctl.cli.drain import move_tasks, note_moves, show_moves, timeout_option
 from mesosctl.cli.keys import locked_out
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.engine import reset, workflow
@@ -41,6 +42,7 @@ def departure_options(host: str) -> Callable[[Function], Function]:
 
 
 @click.command(short_help="Take a host out of the cluster for good.")
+@outcome.documented("remove")
 @click.argument("host")
 @departure_options("HOST")
 def remove(host: str, force: bool, dry_run: bool, yes: bool, timeout: float, site: Site) -> ExitCode:
@@ -90,6 +92,7 @@ class Departure:
             expect(report, f"if {name} is lost for good: --force")
             if self._host.has(Role.AGENT) and self._is_registered():
                 self._moves = apps.plan(self._site.master(), self._site.marathon, self._before, self._host)
+        note_departure(self._host, self._after, self._moves, force=self._force)
         use(session, self._after)
         session.execute(workflow.steps_for(session.limit), PLAN, action="remove", quiet=True)
 
@@ -148,6 +151,13 @@ class Departure:
         expect(self._session.execute(steps, Mode(write=True, revert=True), action="remove"), AGAIN)
         if kept:
             click.echo(f"{self._host.name}: the operator's key was kept, because there is no other way to log in")
+
+
+def note_departure(host: Host, after: Cluster, moves: apps.Plan | None, *, force: bool) -> None:
+    """Put a host that leaves into the command's document. `after` is the cluster without it."""
+    members = [member.name for member in after.with_role(Role.ZOOKEEPER)]
+    outcome.note(cluster=after.name, host=host.name, roles=sorted(host.roles), force=force, zookeeper_members=members)
+    note_moves(moves)
 
 
 def inventory_of(site: Site, name: str) -> tuple[Cluster, Host]:

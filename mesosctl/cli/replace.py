@@ -4,9 +4,19 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site
 from mesosctl.cli.common import RunOptions, agree
-from mesosctl.cli.remove import Departure, address_of, departure_options, expect, inventory_of, mark_gone, use
+from mesosctl.cli.remove import (
+    Departure,
+    address_of,
+    departure_options,
+    expect,
+    inventory_of,
+    mark_gone,
+    note_departure,
+    use,
+)
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.engine import workflow
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -19,6 +29,7 @@ from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
 @click.command(short_help="Let a new host take the place of another one.")
+@outcome.documented("replace")
 @click.argument("old")
 @click.argument("new", metavar="NEW=ADDRESS")
 @departure_options("OLD")
@@ -38,6 +49,10 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     session = Session(cluster.path, RunOptions(), stages=STAGE_NAMES)
     use(session, planned)
     shown = _host_keys(planned, planned.host(name))
+    keys = [finding.key.fingerprint for finding in shown if finding.key]
+    outcome.note(
+        new={"host": name, "address": address, "zookeeper_id": planned.host(name).zookeeper_id, "host_keys": keys}
+    )
     session.execute(workflow.steps_for(session.limit), PLAN, action="replace", quiet=True)
     departure = None if force else Departure(site, old, inventory)
     click.echo(f"  {name} ({address}) gets the settings of {old}: {', '.join(sorted(gone.roles))}")
@@ -49,6 +64,7 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
         departure.look()
         departure.show()
     else:
+        note_departure(gone, planned, None, force=True)
         click.echo(f"  {old} is not contacted; its tasks are replaced at once")
         click.echo(f"  {cluster.path.name}: {old} is among the lost_hosts, which no other host answers")
     if dry_run:

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli import outcome, summary
 from mesosctl.cli.app_connection import Site
 from mesosctl.cli.apply import apply, need_terminal, show_changes
 from mesosctl.cli.common import RunOptions, agree, dry_run_option, inventory_option, run_options, yes_option
@@ -37,6 +38,7 @@ FRAMEWORKS = "framework-authentication"
 
 
 @click.command(short_help="Turn on passwords and TLS for the whole cluster, also while it runs.")
+@outcome.documented("secure")
 @inventory_option
 @dry_run_option
 @click.option("--rotate", is_flag=True, help="Replace the certificate authority, all certificates and passwords.")
@@ -58,11 +60,15 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
         raise RefusedError("a cluster is secured on all hosts at once", fix="leave out --limit")
     if not (yes or dry_run):
         need_terminal(session, "--yes, or --dry-run")
+    new_keys = rotate or session.cluster.secure is not True or not vault.read(ClusterState(session.cluster.state_dir))
+    outcome.note(cluster=session.cluster.name, new_keys=new_keys, runs=[])
     if session.cluster.secure is not True:
+        outcome.note(change="secure")
         _turn_on(session, inventory, dry_run=dry_run, yes=yes)
         if dry_run:
             return ExitCode.CHANGES_PENDING
     elif rotate:
+        outcome.note(change="rotate", hosts_to_restart=[host.name for host in session.cluster.hosts])
         click.echo(f"Replaces the certificate authority, all certificates and passwords of {session.cluster.name}.")
         click.echo("Services restart one after the other, three times. Tasks keep running.")
         if dry_run:
@@ -70,6 +76,7 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
         agree("Rotate them?", yes)
         _rotate(session, inventory)
     else:
+        outcome.note(change="bootstrap")
         report = apply(
             session,
             workflow.steps_for(session.limit),
@@ -79,6 +86,7 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
             guarded=True,
             accepted=(FRAMEWORKS,),
         )
+        outcome.note(**summary.document(report))
         if (code := session.finish(report)) is not ExitCode.OK:
             return code
     for line in login_lines(session.cluster):

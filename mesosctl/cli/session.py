@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli import display, summary
+from mesosctl.cli import display, outcome, summary
 from mesosctl.cli.common import RunOptions
 from mesosctl.engine import workflow
 from mesosctl.engine.limit import Limit, parse
@@ -90,7 +90,7 @@ class Session:
         """
         stages = [step.stage.name for step in steps]
         with display.watch(self._title(action), self._host_names, stages, self.options, quiet=quiet) as listener:
-            return workflow.execute(
+            report = workflow.execute(
                 self.cluster,
                 self.transport,
                 steps,
@@ -103,6 +103,8 @@ class Session:
                 accepted=accepted,
                 source=self.source,
             )
+        outcome.add_run(report, writes=mode.write)
+        return report
 
     @contextmanager
     def run(self, action: str, *, writes: bool = False, transport: Transport | None = None) -> Iterator[Run]:

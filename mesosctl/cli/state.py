@@ -7,6 +7,7 @@ from pathlib import Path
 
 import click
 
+from mesosctl.cli import outcome
 from mesosctl.cli.backup_file import file_options, opened, save, show
 from mesosctl.cli.common import agree, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError
@@ -24,6 +25,7 @@ def state() -> None:
 
 
 @state.command()
+@outcome.documented("state export")
 @inventory_only_option
 @file_options
 def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, yes: bool) -> ExitCode:
@@ -49,6 +51,7 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
 
 
 @state.command("import")
+@outcome.documented("state import")
 @click.option(
     "-i",
     "--inventory",
@@ -69,6 +72,7 @@ def import_(file: Path, inventory: Path | None, passphrase: str | None, dry_run:
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
     try:
         changes = list(controller.changes(found, target))
+        outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
         if not changes:
             click.echo(f"Nothing to change: this machine has all of {file}, made on {found.when} by {found.by}")
             return ExitCode.OK
@@ -85,6 +89,7 @@ def import_(file: Path, inventory: Path | None, passphrase: str | None, dry_run:
             f"cannot be read or written: {error.strerror}", where=error.filename, fix="correct it, and run this again"
         ) from None
     absent = controller.absent(target)
+    outcome.note(missing=[str(path) for path in absent])
     first = f"copy {', '.join(map(str, absent))}, which the inventory names, to this machine; then " if absent else ""
     click.echo(f"Wrote {plural(len(changes), 'file')}. Next: {first}mesosctl plan {target}")
     return ExitCode.OK

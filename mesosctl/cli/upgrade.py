@@ -9,7 +9,7 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli import versions
+from mesosctl.cli import summary, versions
 from mesosctl.cli.apply import apply, change_options, need_terminal, show_changes
 from mesosctl.cli.common import RunOptions, confirm, inventory_option, run_options
 from mesosctl.cli.session import Session, exit_code
@@ -150,6 +150,8 @@ def _finalize(session: Session, *, yes: bool, dry_run: bool) -> ExitCode:
     former = {name: found.former_version for name, found in before.found.items() if found.former_version}
     if not former:
         click.echo("there is no upgrade to finalize", err=True)
+        if session.options.for_programs:
+            summary.show(replace(before.report, action="finalize"), session.options)
         return ExitCode.OK
     if not session.options.for_programs:
         click.echo(f"Keeps {versions_text(before.versions)}; a rollback is impossible then")
@@ -175,6 +177,8 @@ class VersionsFound:
     """Those that responded, by name."""
     packages: Versions
     """What an upgrade changes of OS packages."""
+    report: Report
+    """The run that asked the hosts."""
 
     @property
     def versions(self) -> dict[str, str]:
@@ -194,7 +198,7 @@ def _look(session: Session, chosen: Mapping[str, str] | None = None) -> Versions
         found = status.gather(run)
     if run.report.interrupted:
         raise KeyboardInterrupt
-    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, packages)
+    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, packages, run.report)
 
 
 def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
@@ -204,7 +208,7 @@ def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
         found = status.gather(run)
     if run.report.interrupted:
         raise KeyboardInterrupt
-    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, {}), former
+    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, {}, run.report), former
 
 
 def _due(plan: Report) -> set[str]:
