@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
+from contextlib import AbstractContextManager, nullcontext
 from pathlib import Path
 
 import click
@@ -11,6 +13,7 @@ from mesosctl.apps import drain as apps
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import agree, dry_run_option, yes_option
+from mesosctl.engine import audit
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
@@ -39,26 +42,35 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> Ex
     kills that. If it is interrupted, run it again. The agent stays drained until `mesosctl undrain`.
     """
     cluster, machine = _agent_host(site, host)
-    master = site.master()
-    found = apps.plan(master, site.marathon, cluster, machine)
-    outcome.note(was_drained=found.agent.state == "DRAINED")
-    note_moves(found)
-    if found.agent.state == "DRAINED" and not found.moves:
-        click.echo(f"{host} is drained already")
-        return ExitCode.OK
-    show_moves(found)
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    agree(f"Drain {host}?", yes)
-    move_tasks(site, cluster, machine, found, timeout)
+    with _audited(cluster, "drain", host, dry_run) as changed:
+        master = site.master()
+        found = apps.plan(master, site.marathon, cluster, machine)
+        outcome.note(was_drained=found.agent.state == "DRAINED")
+        note_moves(found)
+        if found.agent.state == "DRAINED" and not found.moves:
+            click.echo(f"{host} is drained already")
+            return ExitCode.OK
+        show_moves(found)
+        if dry_run:
+            return ExitCode.CHANGES_PENDING
+        agree(f"Drain {host}?", yes)
+
+        def tell(change: str) -> None:
+            changed(change)
+            click.echo(change)
+
+        move_tasks(site, cluster, machine, found, timeout, tell)
+        changed("agent drained")
     click.echo(f"{host} is drained. Next: reboot or repair it, then mesosctl undrain {host}")
     return ExitCode.OK
 
 
-def move_tasks(site: Site, cluster: Cluster, host: Host, found: apps.Plan, timeout: float) -> None:
+def move_tasks(
+    site: Site, cluster: Cluster, host: Host, found: apps.Plan, timeout: float, tell: Callable[[str], None] = click.echo
+) -> None:
     """Carry out a plan, and return once the agent has no tasks. Raises MesosctlError after `timeout` seconds."""
     master = site.master()
-    apps.Drain(master, site.marathon, _notes(cluster, host.name), click.echo, timeout).run(found)
+    apps.Drain(master, site.marathon, _notes(cluster, host.name), tell, timeout).run(found)
     end = time.monotonic() + timeout
     while master.agent(cluster, host).state != "DRAINED":
         if time.monotonic() > end:
@@ -74,16 +86,23 @@ def move_tasks(site: Site, cluster: Cluster, host: Host, found: apps.Plan, timeo
 def undrain(host: str, dry_run: bool, site: Site) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
     cluster, machine = _agent_host(site, host)
-    master = site.master()
-    agent, notes = master.agent(cluster, machine), _notes(cluster, host)
-    drained = agent.deactivated or notes.exists()
-    outcome.note(was_drained=drained)
-    if dry_run:
-        click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")
-        return ExitCode.CHANGES_PENDING if drained else ExitCode.OK
-    apps.undo(master, site.marathon, agent, notes)
+    with _audited(cluster, "undrain", host, dry_run) as changed:
+        master = site.master()
+        agent, notes = master.agent(cluster, machine), _notes(cluster, host)
+        drained = agent.deactivated or notes.exists()
+        outcome.note(was_drained=drained)
+        if dry_run:
+            click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")
+            return ExitCode.CHANGES_PENDING if drained else ExitCode.OK
+        apps.undo(master, site.marathon, agent, notes)
+        if drained:
+            changed("agent reactivated")
     click.echo(f"{host} gets tasks again; those that have moved stay where they are. Next: mesosctl status")
     return ExitCode.OK
+
+
+def _audited(cluster: Cluster, action: str, host: str, dry_run: bool) -> AbstractContextManager[Callable[[str], None]]:
+    return nullcontext(lambda change: None) if dry_run else audit.recorded(cluster, action, host)
 
 
 def _agent_host(site: Site, name: str) -> tuple[Cluster, Host]:
