@@ -33,6 +33,7 @@ from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
 
 AGAIN = "then run this again: it continues where it stopped"
+EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 FRAMEWORKS = "framework-authentication"
 """The safety check that cannot know which frameworks have a credential by now."""
 
@@ -64,6 +65,8 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
     outcome.note(cluster=session.cluster.name, new_keys=new_keys, runs=[])
     if session.cluster.secure is not True:
         outcome.note(change="secure")
+        if rotate:
+            click.echo(f"{session.cluster.name} is not secured yet: this secures it instead of rotating its keys.")
         _turn_on(session, inventory, dry_run=dry_run, yes=yes)
         if dry_run:
             return ExitCode.CHANGES_PENDING
@@ -91,6 +94,7 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
             return code
     for line in login_lines(session.cluster):
         click.echo(line)
+    click.echo(f"\nNext: {EXPORT if new_keys and not dry_run else 'mesosctl status'}")
     return ExitCode.OK
 
 
