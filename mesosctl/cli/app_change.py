@@ -196,7 +196,7 @@ def _begin(site: Site, definition: Definition, force: bool, follow: Follow) -> D
         follow.tell(f"{definition.id} already exists and matches the definition")
         return None
     for id in definition.app_ids:
-        follow.note(id, change="create", deployment=deployment.id if deployment else None)
+        follow.note(id, change="create", deployment=deployment.id)
     return deployment
 
 
