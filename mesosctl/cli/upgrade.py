@@ -116,6 +116,8 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
         need_terminal(session, "--yes, or --dry-run")
     before, former = _look_back(session)
     if not former.releases:
+        if before.report.failed:  # a host that did not answer may be the one that was upgraded
+            return session.finish(before.report)
         raise RefusedError(
             "there is no upgrade to roll back",
             fix="it was finalized, or made with `bootstrap`; to go back, run `bootstrap` of the former mesosctl",
@@ -149,9 +151,12 @@ def _finalize(session: Session, *, yes: bool, dry_run: bool) -> ExitCode:
     before = _look(session)
     former = {name: found.former_version for name, found in before.found.items() if found.former_version}
     if not former:
+        report = replace(before.report, action="finalize")
+        if report.failed:  # a host that did not answer may be the one that was upgraded
+            return session.finish(report)
         click.echo("there is no upgrade to finalize", err=True)
         if session.options.for_programs:
-            summary.show(replace(before.report, action="finalize"), session.options)
+            summary.show(report, session.options)
         return ExitCode.OK
     if not session.options.for_programs:
         click.echo(f"Keeps {versions_text(before.versions)}; a rollback is impossible then")

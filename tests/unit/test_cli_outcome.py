@@ -13,14 +13,14 @@ from mesosctl import lab
 from mesosctl.apps import drain as apps
 from mesosctl.cli import backup, check, main, replace, secure
 from mesosctl.cli.app_connection import Site
-from mesosctl.engine import status, workflow
+from mesosctl.engine import status, upgrade, workflow
 from mesosctl.engine.backup import trees, znodes
 from mesosctl.engine.backup.contents import Data
 from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
-from mesosctl.report import HostReport, Report, Result, StageResult, Status
+from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.unit.app_server import serving
@@ -189,6 +189,20 @@ def test_nothing_to_finalize(document, writes, monkeypatch):
     monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[]))
     found = document("upgrade --finalize -y")
     assert (found["action"], found["counts"]["changed"], writes) == ("finalize", 0, [])
+
+
+@pytest.mark.parametrize("command", ["upgrade --finalize", "rollback"])
+def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, command):
+    def gather(run):
+        run.report.hosts["a1"].failure = HostFailure(cause="unreachable", message="no route to a1")
+        return Mock(hosts=[])
+
+    monkeypatch.setattr(status, "gather", gather)
+    monkeypatch.setattr(upgrade, "former", lambda run: Mock(releases={}))
+    printed = "".join(cli(f"{command} -y", 1))
+    assert "no route to a1" in printed
+    assert "no upgrade" not in printed
+    assert writes == []
 
 
 def test_a_dry_run_of_check_repairs_nothing(cli, writes, monkeypatch):
