@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import secrets
+import time
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
@@ -82,6 +84,11 @@ class Report:
     @property
     def failed(self) -> bool:
         return self.interrupted or any(host.failure for host in self.hosts.values())
+
+
+def new_run_id() -> str:
+    """A name for a run that sorts by time and differs among control machines."""
+    return f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
 
 
 class ReportListener(Protocol):

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import json
 import os
-import secrets
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -23,7 +22,7 @@ from mesosctl.engine.command import run_command
 from mesosctl.mask import HIDDEN, Mask
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
-from mesosctl.report import HostReport, Report, Result, StageResult, Status
+from mesosctl.report import HostReport, Report, Result, StageResult, Status, new_run_id
 from mesosctl.resources.program import STATE_DIR
 
 if TYPE_CHECKING:
@@ -76,8 +75,7 @@ def recorded(cluster: Cluster, action: str, host: str) -> Iterator[Callable[[str
     Yields a function to call with each change once it is made.
     """
     mask, started, stage = Mask(cluster), time.monotonic(), StageResult(stage=action)
-    run_id = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
-    report = Report(run_id=run_id, cluster=cluster.name, action=action)
+    report = Report(run_id=new_run_id(), cluster=cluster.name, action=action)
     report.hosts[host] = HostReport(host=host, stages=[stage])
     begin(cluster, report, mask)
     failure: BaseException | None = None

@@ -7,7 +7,6 @@ write.
 
 from __future__ import annotations
 
-import secrets
 import threading
 import time
 from collections.abc import Callable, Sequence
@@ -25,7 +24,17 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
-from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Result, Silent, StageResult, Status
+from mesosctl.report import (
+    HostFailure,
+    HostReport,
+    Report,
+    ReportListener,
+    Result,
+    Silent,
+    StageResult,
+    Status,
+    new_run_id,
+)
 from mesosctl.resources.program import PLAN, Lock, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Delivery, Resource
@@ -68,8 +77,7 @@ class Run:
         self.facts: dict[str, Facts] = {}
         self.options = options or Options()
         self.mask = Mask(cluster)
-        run_id = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"
-        self.report = Report(run_id=run_id, cluster=cluster.name, action=action)
+        self.report = Report(run_id=new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
         self._transport = transport
         self._listener = listener or Silent()
