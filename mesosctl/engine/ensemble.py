@@ -23,8 +23,8 @@ from mesosctl.tasks.zookeeper.members import MemberChange
 STAGE = "zookeeper"
 RESTARTS = {
     TlsPhase.OFF: "without TLS",
-    TlsPhase.ACCEPTED: "to accept TLS, with plain connections among the servers",
-    TlsPhase.USED: "to use TLS among the servers, without requiring it",
+    TlsPhase.ACCEPTED: "to accept TLS as well",
+    TlsPhase.USED: "to use TLS among the servers",
     TlsPhase.REQUIRED: "to require TLS among the servers",
 }
 
