@@ -1,4 +1,4 @@
-"""Fits tables and long lines to the terminal. In a pipe every row stays one line, unless COLUMNS is set."""
+"""Fits tables and long lines to the terminal. In a pipe every row stays one line, because scripts read it."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ GAP = "  "
 
 def width() -> int:
     """The number of characters that fit into a line."""
-    return shutil.get_terminal_size((sys.maxsize, 40)).columns
+    return shutil.get_terminal_size((sys.maxsize, 40)).columns if sys.stdout.isatty() else sys.maxsize
 
 
 def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
