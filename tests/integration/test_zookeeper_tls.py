@@ -79,7 +79,8 @@ async def until(condition):
 
 async def write_and_read(session):
     await until(lambda: session.connected)
-    values = [b"environment" * 50_000, *(b"environment %d" % number for number in range(300))]
+    # kazoo blocks its caller at about 270 unsent requests, which would stop the relay in the same event loop.
+    values = [b"environment" * 50_000, *(b"environment %d" % number for number in range(200))]
     paths = await asyncio.gather(*(session.create("/n", each, ephemeral=True, sequence=True) for each in values))
     assert [value for value, _ in await asyncio.gather(*map(session.get, paths))] == values
 
