@@ -1,5 +1,6 @@
 # A bundle's packages as a package source of apt or dnf; run by offline.py. It is the only one while local_source names its
 # folder (resources/packages.sh), and the host's own sources stay as they are.
+# shellcheck disable=SC2034,SC2046 # source_options reads local_source, and prints a list of options
 
 # package_source MANAGER FOLDER INDEX: INDEX is the repository's, packed by gzip and in base64.
 package_source() {

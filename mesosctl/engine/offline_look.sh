@@ -3,6 +3,7 @@
 # images (a line `NAME LAYERS` each), form (by which docker prints the layers) and source (where an interrupted run has
 # left its packages).
 # shellcheck disable=SC2086 # a list of names
+# shellcheck disable=SC2034,SC2046 # source_options reads local_source, and prints a list of options
 
 # apt_plan NAMES, dnf_plan NAMES: report what an installation takes, or why it is not possible.
 apt_plan() {

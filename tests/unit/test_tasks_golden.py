@@ -18,6 +18,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.cli import root
+from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts, assumed
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host, Keys, Secret, Ssh
@@ -214,7 +215,7 @@ def test_marathon_gets_its_flags_and_shows_no_password(tmp_path: Path) -> None:
 def test_render_writes_all_files_with_their_modes(tmp_path: Path) -> None:
     directory = tmp_path / "out"
     arguments = ["render", str(directory), str(GOLDEN / "guide" / "inventory.yaml"), "--family", "redhat"]
-    assert root.main(arguments, standalone_mode=False) is None
+    assert root.main(arguments, standalone_mode=False) is ExitCode.OK
     secret = directory / "a1/root/.m2/settings.xml"
     assert secret.stat().st_mode & 0o777 == 0o600
     assert (directory / "m1/usr/local/sbin/zookeeper-server").stat().st_mode & 0o777 == 0o755
