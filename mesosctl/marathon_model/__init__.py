@@ -30,6 +30,7 @@ from mesosctl.marathon_model.app import (
     UpgradeStrategy,
 )
 from mesosctl.marathon_model.app_parser import parse_app, update_app
+from mesosctl.marathon_model.constraints import allows
 from mesosctl.marathon_model.errors import InvalidJson, ModelError, ValidationError, Violation
 from mesosctl.marathon_model.group import (
     Group,
@@ -61,7 +62,7 @@ from mesosctl.marathon_model.group_parser import (
 from mesosctl.marathon_model.output import app_json, group_json, pod_json
 from mesosctl.marathon_model.pod import Pod, PodContainer
 from mesosctl.marathon_model.service_ports import assign_service_ports, keep_service_ports
-from mesosctl.marathon_model.validation import validate, validate_group
+from mesosctl.marathon_model.validation import SINGLE_INSTANCE, validate, validate_group
 from mesosctl.marathon_model.validation_pod import validate_pod
 from mesosctl.marathon_model.versions import (
     config_version,
@@ -75,6 +76,7 @@ from mesosctl.marathon_model.versions import (
 )
 
 __all__ = [
+    "SINGLE_INSTANCE",
     "App",
     "AppC",
     "AppHealthCheck",
@@ -107,6 +109,7 @@ __all__ = [
     "ValidationError",
     "Violation",
     "absolute",
+    "allows",
     "app_json",
     "apps",
     "assign_service_ports",

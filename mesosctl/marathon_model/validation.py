@@ -37,7 +37,7 @@ _LONGEST_ID = 198
 """Characters. Tasks of apps were named `<id>.instance-<UUID>._app.<number>` by earlier releases, and so are their
 directories, whose names may have 255."""
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
-_SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
+SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
 _MINIMA = {
     "cpus": 0.001,
     "mem": 0,
@@ -180,12 +180,12 @@ def _strategies(app: App) -> Iterator[Violation]:
     for name in ("maximumOverCapacity", "minimumHealthCapacity"):
         if not 0 <= getattr(upgrade, name) <= 1:
             yield Violation(f"/upgradeStrategy/{name}", "must be between 0 and 1")
-    if app.labels.get(_SINGLE_INSTANCE) == "true":
+    if app.labels.get(SINGLE_INSTANCE) == "true":
         if app.instances > 1:
             yield Violation("/", "Single instance app may only have one instance")
         for name in ("maximumOverCapacity", "minimumHealthCapacity"):
             if getattr(upgrade, name) != 0:
-                yield Violation(f"/upgradeStrategy/{name}", f"must be 0 with the label {_SINGLE_INSTANCE}")
+                yield Violation(f"/upgradeStrategy/{name}", f"must be 0 with the label {SINGLE_INSTANCE}")
     if app.residency is not None:
         yield from numbers(app.residency, {"relaunchEscalationTimeoutSeconds": 0}, "/residency")
         if upgrade.maximumOverCapacity != 0:

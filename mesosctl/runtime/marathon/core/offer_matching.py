@@ -1,19 +1,16 @@
 """Offer matching: whether the rest of an offer suffices for an instance, and what the instance takes of it.
 
-Constraints are those of Marathon's docs/constraints.md. An agent's attributes are compared as text, in Mesos' notation.
+Constraints compare an agent's attributes as text, in Mesos' notation.
 """
 
 from __future__ import annotations
 
-import re
-from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from enum import StrEnum
-from functools import lru_cache
 from random import Random
 from typing import NamedTuple
 
-from mesosctl.marathon_model import App, Constraint, Pod, PodContainer, PortDefinition, RunSpec
+from mesosctl.marathon_model import App, Constraint, Pod, PodContainer, PortDefinition, RunSpec, allows
 from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
@@ -262,41 +259,8 @@ def field_value(agent: TaskAgent, field: str) -> str | None:
 
 
 def _fits(constraint: Constraint, agent: TaskAgent, placed: Sequence[TaskAgent]) -> bool:
-    here = field_value(agent, constraint.fieldName)
-    if here is None:
-        return constraint.operator == "UNLIKE"
-    value = constraint.value or ""
-    match constraint.operator:
-        case "LIKE":
-            return _pattern(value).fullmatch(here) is not None
-        case "UNLIKE":
-            return _pattern(value).fullmatch(here) is None
-        case "IS":
-            return here == value
-        case "CLUSTER" if value:
-            return here == value
-    others = Counter(field_value(other, constraint.fieldName) for other in placed)
-    match constraint.operator:
-        case "UNIQUE":
-            return here not in others
-        case "CLUSTER":
-            return all(other == here for other in others)
-        case "MAX_PER":
-            return others[here] < int(value)
-    return _evenly(here, others, int(value or 1))
-
-
-def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
-    """GROUP_BY: a new group always fits; a known one if it is among the smallest and enough groups are known."""
-    known = [count for group, count in others.items() if group is not None]
-    if not others[here]:
-        return True
-    return len(known) >= groups and others[here] == min(known)
-
-
-@lru_cache(maxsize=1024)
-def _pattern(text: str) -> re.Pattern[str]:
-    return re.compile(text)
+    field = constraint.fieldName
+    return allows(constraint, field_value(agent, field), (field_value(other, field) for other in placed))
 
 
 def _text(attribute: Attribute) -> str:

@@ -1,0 +1,55 @@
+"""Constraints: whether an agent may run one more instance. The rules are those of Marathon's docs/constraints.md.
+
+Marathon places instances by them, and `mesosctl drain` predicts with them which replacements will find a place.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable
+from functools import lru_cache
+
+from mesosctl.marathon_model.app import Constraint
+
+
+def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None]) -> bool:
+    """Whether a constraint allows one more instance on an agent.
+
+    `here` is the value of the constraint's field on that agent, and `placed` has its value for each other instance of
+    the app. None stands for an agent without that field.
+    """
+    if here is None:
+        return constraint.operator == "UNLIKE"
+    value = constraint.value or ""
+    match constraint.operator:
+        case "LIKE":
+            return _pattern(value).fullmatch(here) is not None
+        case "UNLIKE":
+            return _pattern(value).fullmatch(here) is None
+        case "IS":
+            return here == value
+        case "CLUSTER" if value:
+            return here == value
+    others = Counter(placed)
+    match constraint.operator:
+        case "UNIQUE":
+            return here not in others
+        case "CLUSTER":
+            return all(other == here for other in others)
+        case "MAX_PER":
+            return others[here] < int(value)
+    return _evenly(here, others, int(value or 1))
+
+
+def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
+    """GROUP_BY: a new group always fits; a known one if it is among the smallest and enough groups are known."""
+    known = [count for group, count in others.items() if group is not None]
+    if not others[here]:
+        return True
+    return len(known) >= groups and others[here] == min(known)
+
+
+@lru_cache(maxsize=1024)
+def _pattern(text: str) -> re.Pattern[str]:
+    return re.compile(text)
