@@ -11,7 +11,7 @@ import click
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, complete_id, connection_options, id_argument
 from mesosctl.cli.common import agree, dry_run_option, yes_option
-from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.text import plural
 
 if TYPE_CHECKING:
@@ -149,8 +149,7 @@ def run(
     outcome.note(apps=[])
     if dry_run:
         return _show_changes(site, follow, [app for definition in definitions for app in definition.apps])
-    begun = [(definition, _begin(site, definition, force, follow)) for definition in definitions]
-    for definition, deployment in begun:
+    for definition, deployment in _begin_all(site, definitions, force, follow):
         done = "deployed" if deployment else "running"
         follow.deployment(site, definition.app_ids, deployment, f"run {definition.id}", done)
     return ExitCode.OK
@@ -179,6 +178,29 @@ def _show_changes(site: Site, follow: Follow, apps: Sequence[tuple[str, dict[str
     return code
 
 
+def _begin_all(
+    site: Site, definitions: Sequence[Definition], force: bool, follow: Follow
+) -> list[tuple[Definition, Deployment | None]]:
+    """Create what is missing. If one app differs, none is created; if Marathon refuses one, the error names those
+    before it."""
+    from mesosctl.apps.client import absolute
+
+    if len(definitions) > 1:
+        present = {app["id"] for app in site.marathon.apps()}
+        for definition in definitions:
+            if present.intersection(map(absolute, definition.app_ids)):
+                _refuse_other(site, definition, follow)
+    begun: list[tuple[Definition, Deployment | None]] = []
+    for definition in definitions:
+        try:
+            begun.append((definition, _begin(site, definition, force, follow)))
+        except MesosctlError:
+            if created := [each.id for each, deployment in begun if deployment]:
+                click.echo(f"Created before the error, and kept by the next run: {', '.join(created)}", err=True)
+            raise
+    return begun
+
+
 def _begin(site: Site, definition: Definition, force: bool, follow: Follow) -> Deployment | None:
     """The deployment, or None if the app exists as defined. Raises RefusedError if it differs."""
     from mesosctl.apps.errors import Exists
@@ -187,17 +209,22 @@ def _begin(site: Site, definition: Definition, force: bool, follow: Follow) -> D
     try:
         deployment = create(definition.body, force=force)
     except Exists:
-        if lines := _other(site, definition, follow):
-            fix = f"change it: mesosctl app update {definition.id} {definition.source}"
-            if definition.is_group:
-                fix = "change its apps one by one (mesosctl app update), or destroy it first (mesosctl app destroy -g)"
-            what = "\n".join([f"{definition.id} already exists with another definition:", *lines])
-            raise RefusedError(what, fix=fix) from None
+        _refuse_other(site, definition, follow)
         follow.tell(f"{definition.id} already exists and matches the definition")
         return None
     for id in definition.app_ids:
         follow.note(id, change="create", deployment=deployment.id)
     return deployment
+
+
+def _refuse_other(site: Site, definition: Definition, follow: Follow) -> None:
+    """Raise RefusedError if the existing apps differ from a definition."""
+    if lines := _other(site, definition, follow):
+        fix = f"change it: mesosctl app update {definition.id} {definition.source}"
+        if definition.is_group:
+            fix = "change its apps one by one (mesosctl app update), or destroy it first (mesosctl app destroy -g)"
+        what = "\n".join([f"{definition.id} already exists with another definition:", *lines])
+        raise RefusedError(what, fix=fix) from None
 
 
 def _other(site: Site, definition: Definition, follow: Follow) -> list[str]:

@@ -137,6 +137,17 @@ def test_the_life_of_an_app(cli: Cli) -> None:
     assert "does not exist" in cli("scale", "life", "1", code=ExitCode.FAILED)
 
 
+def test_several_apps_of_which_one_is_refused(cli: Cli) -> None:
+    cli("run", "-", given=sleeper("old", instances=0))
+    cli("run", "-", given=[sleeper("new"), sleeper("old", instances=2)], code=ExitCode.REFUSED)
+    assert [app["id"] for app in cli.get("/v2/apps")["apps"]] == ["/old"]
+
+    volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}
+    needs_a_role = sleeper("db", residency={}, container={"type": "MESOS", "volumes": [volume]})
+    told = cli("run", "-", given=[sleeper("new"), needs_a_role], code=ExitCode.FAILED)
+    assert "Created before the error, and kept by the next run: /new" in told
+
+
 def test_several_apps_and_groups(cli: Cli) -> None:
     checked = {"protocol": "COMMAND", "command": {"value": "true"}, "delaySeconds": 0, "intervalSeconds": 1}
     shop = {
