@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
+import json
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -107,6 +110,18 @@ class TestRead:
         assert found.standings[Role.MASTER] == MasterState(standing="leader", agents=3, frameworks=2, tasks=6)
         assert found.standings[Role.AGENT] == AgentState(True)
         assert Role.ZOOKEEPER not in found.standings
+
+    def test_an_agent_is_draining_until_its_last_task_has_ended(self) -> None:
+        agents = [
+            {"hostname": "a1", "deactivated": True},
+            {"hostname": "a2", "deactivated": True, "drain_info": {"state": "DRAINING"}},
+            {"hostname": "a3", "deactivated": True, "drain_info": {"state": "DRAINED"}},
+            {"hostname": "a4"},
+        ]
+        packed = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
+        host = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
+        found = read(answer("uptime 5", "standing leader", f"slaves {packed}"), host).standings[Role.MASTER]
+        assert (found.draining, found.drained) == (("a1", "a2"), ("a3",))
 
     def test_a_master_that_knows_of_no_leader(self) -> None:
         host = replace(HOSTS[0], roles=frozenset({Role.MASTER}))

@@ -34,7 +34,9 @@ class MasterState:
     tasks: int = 0
     """Tasks that are staging, starting or running."""
     drained: tuple[str, ...] = ()
-    """Names of agents that get no new tasks, because `mesosctl drain` was used on them."""
+    """Names of agents that have no tasks and get none, because `mesosctl drain` was used on them."""
+    draining: tuple[str, ...] = ()
+    """Names of agents that get no new tasks, and may still have some."""
     disconnected: int = 0
     """Frameworks that are not connected, although their tasks may run."""
     subscribed: tuple[str, ...] | None = None
@@ -61,7 +63,9 @@ class Masters:
     agents_declared: int
     """Agents of the inventory."""
     drained: tuple[str, ...]
-    """Agents that get no new tasks."""
+    """Agents that have no tasks and get none."""
+    draining: tuple[str, ...]
+    """Agents that get no new tasks, and may still have some."""
     frameworks: int
     tasks: int
 
@@ -82,7 +86,9 @@ class Masters:
         )
 
     def _drained(self) -> str:
-        return f" ({', '.join(self.drained)} drained)" if self.drained else ""
+        states = {"draining": self.draining, "drained": self.drained}
+        parts = [f"{', '.join(names)} {state}" for state, names in states.items() if names]
+        return f" ({'; '.join(parts)})" if parts else ""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -111,13 +117,15 @@ fi
 def read(answer: PrintedValues) -> MasterState:
     metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
+    out = {str(each.get("hostname")): each.get("drain_info") or {} for each in agents if each.get("deactivated")}
     return MasterState(
         standing=answer.first("standing"),
         agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
         or int(metrics.get("master/slaves_active", 0)),
         frameworks=int(metrics.get("master/frameworks_active", 0)),
         tasks=int(tasks),
-        drained=tuple(sorted(str(agent.get("hostname")) for agent in agents if agent.get("deactivated"))),
+        drained=tuple(name for name in sorted(out) if out[name].get("state") == "DRAINED"),
+        draining=tuple(name for name in sorted(out) if out[name].get("state") != "DRAINED"),
         disconnected=int(metrics.get("master/frameworks_disconnected", 0)),
         subscribed=_subscribed(metrics),
     )
@@ -157,6 +165,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
         agents=first.agents,
         agents_declared=len(cluster.with_role(Role.AGENT)),
         drained=first.drained,
+        draining=first.draining,
         frameworks=first.frameworks,
         tasks=first.tasks,
     )
