@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import quote
 
-from mesosctl.apps.errors import MarathonError, Unavailable, failure
+from mesosctl.apps.errors import MarathonError, NotFound, Unavailable, failure
 from mesosctl.errors import MesosctlError
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
@@ -72,9 +72,15 @@ class MarathonClient:
         """Raises NotFound."""
         return self._object(f"/v2/groups{_path(id)}")
 
+    def pods(self) -> list[Json]:
+        """The status of each pod, with its definition as `spec`."""
+        try:
+            return self._objects("/v2/pods/::status")
+        except NotFound:  # a Marathon without pods
+            return []
+
     def deployments(self) -> list[Json]:
-        found = self._json(self._ask("GET", "/v2/deployments"))
-        return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
+        return self._objects("/v2/deployments")
 
     def queue(self) -> list[Json]:
         found = self._object("/v2/queue").get("queue") or []
@@ -95,9 +101,17 @@ class MarathonClient:
     def destroy(self, id: str, *, force: bool = False) -> Deployment:
         return self._change("DELETE", f"/v2/apps{_path(id)}", None, {"force": force})
 
-    def kill(self, tasks: Sequence[str], *, scale: bool = False) -> None:
+    def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
-        self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, {"scale": str(scale).lower()})
+        query = {"scale": str(scale).lower(), "force": str(force).lower()}
+        self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, query)
+
+    def update_pod(self, definition: Json, *, force: bool = False) -> Deployment:
+        return self._change("PUT", f"/v2/pods{_path(definition['id'])}", definition, {"force": force})
+
+    def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
+        """Kill and forget instances of a pod, with their reservations. New ones replace them."""
+        self._ask("DELETE", f"/v2/pods{_path(id)}::instances", list(instances), {"wipe": "true"})
 
     def create_group(self, definition: Json, *, force: bool = False) -> Deployment:
         """Raises Exists."""
@@ -126,6 +140,10 @@ class MarathonClient:
                 f"answered {path} with something other than an object: is it a Marathon?", where=self.url
             )
         return found
+
+    def _objects(self, path: str) -> list[Json]:
+        found = self._json(self._ask("GET", path))
+        return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
 
     def _json(self, answer: HttpAnswer) -> Any:
         try:

@@ -199,8 +199,14 @@ class AppState:
 
 def states(apps: Iterable[Json], queue: Iterable[Json]) -> dict[str, AppState]:
     """The state of apps by id, from `/v2/apps?embed=apps.tasks…` and `/v2/queue`."""
-    waiting = {str((item.get("app") or {}).get("id")): item for item in queue}
-    return {str(app["id"]): _state(app, waiting.get(str(app["id"]))) for app in apps if "id" in app}
+    items = {str((item.get("app") or {}).get("id")): item for item in queue}
+    return {str(app["id"]): _state(app, items.get(str(app["id"]))) for app in apps if "id" in app}
+
+
+def waiting(queue: Iterable[Json], id: str) -> Waiting | None:
+    """The instances of an app or a pod that wait in `/v2/queue`, None if there are none."""
+    items = (item for item in queue if (item.get("app") or item.get("pod") or {}).get("id") == id)
+    return next(map(_waiting, items), None)
 
 
 def _state(app: Json, item: Json | None) -> AppState:

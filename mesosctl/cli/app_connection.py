@@ -16,7 +16,7 @@ from mesosctl.inventory.find import find_inventory, find_marathon
 
 if TYPE_CHECKING:
     from mesosctl.apps.client import MarathonClient
-    from mesosctl.apps.drain import Master
+    from mesosctl.apps.master import Master
     from mesosctl.apps.sandbox import Agents
     from mesosctl.model import Cluster
     from mesosctl.transport.http import HttpServer, Login
@@ -112,11 +112,17 @@ class Site:
     def master(self) -> Master:
         """The leading master of the inventory's cluster."""
         from mesosctl.apps import endpoints
-        from mesosctl.apps.drain import Master
+        from mesosctl.apps.master import Master
         from mesosctl.model import Role
 
         login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
         return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+
+    def reread(self) -> None:
+        """Continue with the inventory as it is now."""
+        self.close()
+        for name in ("cluster", "marathon", "login", "_forwarder"):
+            self.__dict__.pop(name, None)
 
     def close(self) -> None:
         """End the connections over SSH."""

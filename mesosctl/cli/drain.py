@@ -2,26 +2,26 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext
-from pathlib import Path
 
 import click
 
-from mesosctl.apps import drain as apps
+from mesosctl.apps.drain import Drain
+from mesosctl.apps.drain_plan import Plan
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import agree, dry_run_option, yes_option
 from mesosctl.engine import audit
-from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
 
+TIMEOUT = 600.0
 timeout_option = click.option(
     "--timeout",
     type=click.FloatRange(min=1),
-    default=600.0,
+    default=TIMEOUT,
     show_default=True,
     metavar="SECONDS",
     help="How long each app may take to start its replacements.",
@@ -38,13 +38,13 @@ timeout_option = click.option(
 def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> ExitCode:
     """Move all tasks of an agent to other agents, for instance to reboot its HOST.
 
-    Replacements start first, so each app keeps its number of instances. Lists what cannot move, and asks before it
-    kills that. If it is interrupted, run it again. The agent stays drained until `mesosctl undrain`.
+    Replacements start first, so apps and pods keep their number of instances. Lists what cannot move, and asks before
+    it kills that. If it is interrupted, run it again. The agent stays drained until `mesosctl undrain`.
     """
     cluster, machine = _agent_host(site, host)
     with _audited(cluster, "drain", host, dry_run) as changed:
-        master = site.master()
-        found = apps.plan(master, site.marathon, cluster, machine)
+        work = drain_of(site, cluster, machine, timeout)
+        found = work.plan()
         outcome.note(was_drained=found.agent.state == "DRAINED")
         note_moves(found)
         if found.agent.state == "DRAINED" and not found.moves:
@@ -59,23 +59,15 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> Ex
             changed(change)
             click.echo(change)
 
-        move_tasks(site, cluster, machine, found, timeout, tell)
+        work.run(found, tell)
         changed("agent drained")
     click.echo(f"{host} is drained. Next: reboot or repair it, then mesosctl undrain {host}")
     return ExitCode.OK
 
 
-def move_tasks(
-    site: Site, cluster: Cluster, host: Host, found: apps.Plan, timeout: float, tell: Callable[[str], None] = click.echo
-) -> None:
-    """Carry out a plan, and return once the agent has no tasks. Raises MesosctlError after `timeout` seconds."""
-    master = site.master()
-    apps.Drain(master, site.marathon, _notes(cluster, host.name), tell, timeout).run(found)
-    end = time.monotonic() + timeout
-    while master.agent(cluster, host).state != "DRAINED":
-        if time.monotonic() > end:
-            raise MesosctlError(f"{host.name} still has tasks", fix="run this again, or see the page of its agent")
-        time.sleep(0.5)
+def drain_of(site: Site, cluster: Cluster, host: Host, timeout: float = TIMEOUT) -> Drain:
+    marathon = site.marathon if cluster.with_role(Role.MARATHON) else None
+    return Drain(site.master(), marathon, ClusterState(cluster.state_dir), host, timeout)
 
 
 @click.command(short_help="Let a drained agent run tasks again.")
@@ -87,14 +79,13 @@ def undrain(host: str, dry_run: bool, site: Site) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
     cluster, machine = _agent_host(site, host)
     with _audited(cluster, "undrain", host, dry_run) as changed:
-        master = site.master()
-        agent, notes = master.agent(cluster, machine), _notes(cluster, host)
-        drained = agent.deactivated or notes.exists()
+        work = drain_of(site, cluster, machine)
+        drained = site.master().agent(machine).deactivated or work.is_unfinished
         outcome.note(was_drained=drained)
         if dry_run:
             click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")
             return ExitCode.CHANGES_PENDING if drained else ExitCode.OK
-        apps.undo(master, site.marathon, agent, notes)
+        work.undo()
         if drained:
             changed("agent reactivated")
     click.echo(f"{host} gets tasks again; those that have moved stay where they are. Next: mesosctl status")
@@ -116,28 +107,25 @@ def _agent_host(site: Site, name: str) -> tuple[Cluster, Host]:
     return cluster, cluster.host(name)
 
 
-def _notes(cluster: Cluster, host: str) -> Path:
-    return ClusterState(cluster.state_dir).folder / f"drain-{host}.json"
-
-
-def note_moves(plan: apps.Plan | None) -> None:
+def note_moves(plan: Plan | None) -> None:
     """Put into the command's document what moves, and what is killed. Without a plan that is nothing."""
     outcome.note(apps=[], frameworks=plan.others if plan else [])
     for move in plan.moves if plan else ():
-        outcome.add(
-            "apps", id=move.app, instances=move.instances, tasks=move.tasks, killed=bool(move.stuck), reason=move.stuck
-        )
+        item = outcome.add("apps", id=move.app, instances=move.instances, tasks=move.tasks, killed=bool(move.killed))
+        item.update(reason=move.reason, replaced=len(move.replaced), waits=move.waits)
 
 
-def show_moves(plan: apps.Plan) -> None:
+def show_moves(plan: Plan) -> None:
     """Print what moves, and what is killed."""
+    killed = click.style("killed", fg="red")
     for move in plan.moves:
-        what = f"{len(move.tasks)} of {move.instances}"
-        if move.stuck:
-            click.echo(f"  {move.app}  {what}: {click.style('killed', fg='red')}, because {move.stuck}")
-        else:
-            click.echo(f"  {move.app}  {what}: replaced elsewhere first")
+        if move.replaced:
+            click.echo(f"  {move.app}  {len(move.replaced)} of {move.instances}: replaced elsewhere first")
+        if move.killed:
+            click.echo(f"  {move.app}  {move.killed} of {move.instances}: {killed}\n    {move.reason}")
+        if move.waits:
+            click.echo(f"    {click.style('has to wait', fg='yellow')}: {move.waits}")
     for name in plan.others:
-        click.echo(f"  {name}: {click.style('killed', fg='red')}; this framework decides how to replace its tasks")
+        click.echo(f"  {name}: {killed}\n    this framework decides how to replace its tasks")
     if not plan.moves and not plan.others:
         click.echo(f"{plan.agent.hostname} runs no tasks")

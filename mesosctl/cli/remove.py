@@ -13,11 +13,11 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.apps import drain as apps
+from mesosctl.apps.drain_plan import Plan
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, agree, dry_run_option, yes_option
-from mesosctl.cli.drain import move_tasks, note_moves, show_moves, timeout_option
+from mesosctl.cli.drain import drain_of, note_moves, show_moves, timeout_option
 from mesosctl.cli.keys import locked_out
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.engine import reset, workflow
@@ -28,6 +28,7 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import Report
 from mesosctl.resources.program import APPLY, PLAN, Mode
+from mesosctl.text import plural
 
 AGAIN = "then run this again"
 Function = TypeVar("Function", bound=Callable[..., Any])
@@ -79,7 +80,8 @@ class Departure:
         assert found, "edit.without_host has checked it"
         self._after = found
         self._session = Session(self._path, RunOptions(), stages=STAGE_NAMES)
-        self._moves: apps.Plan | None = None
+        self._moves: Plan | None = None
+        self._volumes = 0
 
     def look(self) -> None:
         """Find out what has to move. Raises RefusedError, before anything changes, if the host cannot leave."""
@@ -90,18 +92,26 @@ class Departure:
             undo = Mode(write=False, revert=True)
             report = session.execute(steps, undo, action="remove", guarded=False, quiet=True)
             expect(report, f"if {name} is lost for good: --force")
-            if self._host.has(Role.AGENT) and self._is_registered():
-                self._moves = apps.plan(self._site.master(), self._site.marathon, self._before, self._host)
+            if self._host.has(Role.AGENT):
+                self._look_at_agent()
         note_departure(self._host, self._after, self._moves, force=self._force)
         use(session, self._after)
         session.execute(workflow.steps_for(session.limit), PLAN, action="remove", quiet=True)
 
-    def _is_registered(self) -> bool:
+    def _look_at_agent(self) -> None:
+        with self._session.run("remove") as run:
+            run.gather()
+        expect(run.report, AGAIN)
+        found = run.facts.get(self._host.name)
+        self._volumes = found.mesos.volumes if found else 0
         try:
-            self._site.master().agent(self._before, self._host)
+            is_registered = self._site.master().find(self._host) is not None
         except MesosctlError:
-            return False
-        return True
+            if found and found.mesos.tasks:
+                raise  # they could be moved, once a master responds
+            return
+        if is_registered:
+            self._moves = drain_of(self._site, self._before, self._host).plan()
 
     def show(self) -> None:
         """Print what will happen."""
@@ -110,6 +120,8 @@ class Departure:
             show_moves(self._moves)
         elif self._host.has(Role.AGENT) and not self._force:
             click.echo(f"  the agent of {name} is not registered: tasks that still run there are killed")
+        if self._volumes:
+            click.echo(f"  {plural(self._volumes, 'persistent volume')}: {click.style('deleted', fg='red')}")
         if self._host.has(Role.ZOOKEEPER):
             names = ", ".join(host.name for host in self._after.with_role(Role.ZOOKEEPER))
             click.echo(f"  ZooKeeper: {name} leaves; then the members are {names}")
@@ -126,7 +138,7 @@ class Departure:
             mark_gone(self._site, self._host)
         else:
             if self._moves:
-                move_tasks(self._site, self._before, self._host, self._moves, timeout)
+                drain_of(self._site, self._before, self._host, timeout).run(self._moves, click.echo)
             self._leave_ensemble()
             self._undo()
         edit.write(self._path, self._inventory)
@@ -153,7 +165,7 @@ class Departure:
             click.echo(f"{self._host.name}: the operator's key was kept, because there is no other way to log in")
 
 
-def note_departure(host: Host, after: Cluster, moves: apps.Plan | None, *, force: bool) -> None:
+def note_departure(host: Host, after: Cluster, moves: Plan | None, *, force: bool) -> None:
     """Put a host that leaves into the command's document. `after` is the cluster without it."""
     members = [member.name for member in after.with_role(Role.ZOOKEEPER)]
     outcome.note(cluster=after.name, host=host.name, roles=sorted(host.roles), force=force, zookeeper_members=members)

@@ -78,7 +78,8 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     fix = "then run: mesosctl bootstrap" if force else f"then run: mesosctl bootstrap, and mesosctl remove {old}"
     expect(session.execute(workflow.steps_for(session.limit), APPLY, action="replace"), fix)
     if not force:
-        departure = Departure(Site(inventory=str(cluster.path)), old)
+        site.reread()
+        departure = Departure(site, old)
         departure.look()
         departure.go(timeout)
     click.echo(f"\n{name} has replaced {old}. Next: mesosctl status")

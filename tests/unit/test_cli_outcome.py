@@ -10,7 +10,9 @@ import pytest
 import yaml
 
 from mesosctl import lab
-from mesosctl.apps import drain as apps
+from mesosctl.apps.drain import Drain
+from mesosctl.apps.drain_plan import Move, Plan
+from mesosctl.apps.master import Agent
 from mesosctl.cli import backup, check, main, replace, secure
 from mesosctl.cli.app_connection import Site
 from mesosctl.engine import status, upgrade, workflow
@@ -82,9 +84,10 @@ def writes(monkeypatch):
 @pytest.fixture
 def master(monkeypatch, writes):
     found = Mock()
-    found.agent.return_value = apps.Agent("S1", "a1", "", True, "DRAINED")
+    found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
     monkeypatch.setattr(Site, "master", lambda site: found)
-    monkeypatch.setattr(apps, "plan", lambda *_: apps.Plan(AGENT, (apps.Move("/db", ("t",), 1, "why"),), ("spark",)))
+    monkeypatch.setattr(Drain, "_read", lambda _: {})
+    monkeypatch.setattr(Drain, "_plan", lambda *_: Plan(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
     return found
 
 
@@ -93,7 +96,9 @@ def test_the_plan_lists_the_apps(line, cli, document, master, writes, monkeypatc
     monkeypatch.setattr(replace, "scan", lambda *_: [])
     found = document(f"{line} -n", 2)
     assert (found["result"], found["host"], found["frameworks"]) == ("pending", "a1", ["spark"])
-    assert found["apps"] == [{"id": "/db", "instances": 1, "tasks": ["t"], "killed": True, "reason": "why"}]
+    assert found["apps"] == [
+        {"id": "/db", "instances": 1, "tasks": ["t"], "killed": True, "reason": "why", "replaced": 0, "waits": ""}
+    ]
     printed = cli(f"{line} -n -o yaml", 2)
     assert yaml.safe_load(printed.out) == found
     assert cli(f"{line} -n", 2).out in printed.err

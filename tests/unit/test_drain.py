@@ -1,107 +1,163 @@
-"""What `mesosctl drain` does with the apps of an agent, and in which order."""
+"""What `mesosctl drain` plans for the apps and pods of an agent, and how it talks to the masters."""
 
+from contextlib import ExitStack
 from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.apps.drain import Agent, Drain, Master, Move, Plan, _stuck, undo
+from mesosctl.apps import drain_plan, workloads
+from mesosctl.apps import master as masters
+from mesosctl.apps.drain import Drain
+from mesosctl.apps.master import Agent, Master
+from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
+from mesosctl.model.state import ClusterState
+from mesosctl.transport.http import HttpServer
+from tests.unit.app_server import serving
 
-AGENT = Agent(id="S1", hostname="h1", endpoint="10.0.0.1:5051", deactivated=False, state="")
-
-
-class Servers:
-    """A master and a Marathon that note what they are told. Deployments are complete at once."""
-
-    def __init__(self, **apps):
-        self.instances = apps
-        self.calls = []
-
-    def deactivate(self, agent):
-        self.calls.append("deactivate")
-
-    def reactivate(self, agent):
-        self.calls.append("reactivate")
-
-    def drain(self, agent):
-        self.calls.append("drain")
-
-    def update(self, app, fields, **_):
-        self.calls.append((app, fields["instances"]))
-        self.instances[app.strip("/")] = fields["instances"]
-
-    def kill(self, tasks, *, scale=False):
-        self.calls.append(("kill", *tasks, scale))
-
-    def apps(self, *, id=None, embed=()):
-        return [
-            {"id": f"/{name}", "instances": count, "tasks": [{"state": "TASK_RUNNING"}] * count}
-            for name, count in self.instances.items()
-        ]
-
-    def deployments(self):
-        return []
-
-    def queue(self):
-        return []
+H3 = Host(name="h3", address="10.0.0.3", roles=frozenset())
 
 
-def drain(servers, notes, *moves):
-    Drain(servers, servers, notes, lambda line: None, 5.0).run(Plan(AGENT, moves, ()))
+def agent(name, rack="a", **more):
+    settings = {"deactivated": False, "attributes": {"rack": rack}, "free": {"cpus": 2, "mem": 1024}, **more}
+    return Agent(id=name, hostname=name, endpoint="", state="", **settings)
 
 
-def test_replacements_start_before_anything_is_killed(tmp_path):
-    servers = Servers(web=4)
-    drain(
-        servers, tmp_path / "notes", Move("/web", ("a", "b"), 4), Move("/db", ("c",), 1, stuck="it has local volumes")
-    )
-    assert servers.calls == ["deactivate", ("/web", 6), ("kill", "a", "b", True), "drain"]
-    assert not (tmp_path / "notes").exists()
+AGENT = agent("h1")
+AGENTS = [AGENT, agent("h2"), agent("h3", rack="b")]
 
 
-def test_an_interrupted_drain_goes_on_with_the_first_number_of_instances(tmp_path):
-    notes = tmp_path / "notes"
-    notes.write_text('{"/web": 4}')
-    servers = Servers(web=6)
-    drain(servers, notes, Move("/web", ("a", "b"), 6))
-    assert servers.calls == ["deactivate", ("kill", "a", "b", True), "drain"]
+def app(places, *constraints, **fields):
+    """An app with a task on each of these hosts."""
+    tasks = [
+        {"id": f"t{number}", "slaveId": host, "host": host, "state": "TASK_RUNNING"}
+        for number, host in enumerate(places.split())
+    ]
+    rules = [each.split() for each in constraints]
+    return {"id": "/web", "instances": len(tasks), "tasks": tasks, "constraints": rules, **fields}
 
 
-def test_undrain_scales_back_what_an_interrupted_drain_has_left(tmp_path):
-    notes = tmp_path / "notes"
-    notes.write_text('{"/web": 4, "/gone": 1}')
-    servers = Servers(web=6)
-    undo(servers, servers, Agent("S1", "h1", "", True, ""), notes)
-    assert servers.calls == [("/web", 4), "reactivate"]
-    assert not notes.exists()
+def marathon(*apps, pods=(), deployments=()):
+    return SimpleNamespace(apps=lambda embed: apps, pods=lambda: pods, deployments=lambda: deployments)
 
 
-def on(**counts):
-    """Tasks on hosts."""
-    return [{"host": host} for host, count in counts.items() for _ in range(count)]
+def moves(*apps, agents=AGENTS, raised=None, **more):
+    return drain_plan.moves(AGENT, agents, workloads.read(marathon(*apps, **more)), raised or {})
 
 
 @pytest.mark.parametrize(
-    ("app", "candidates", "stuck"),
+    ("definition", "killed", "reason"),
     [
-        ({"instances": 3}, 2, ""),
-        ({"instances": 3}, 0, "no other agent"),
-        ({"instances": 1, "residency": {}, "tasks": [{"localVolumes": [{}]}]}, 2, "local volumes"),
-        ({"instances": 1, "constraints": [["hostname", "CLUSTER", "h1"]]}, 2, "only run on h1"),
-        ({"instances": 1, "constraints": [["hostname", "CLUSTER", "h2"]]}, 2, ""),
-        ({"instances": 2, "constraints": [["hostname", "UNIQUE"]]}, 2, ""),
-        ({"instances": 3, "constraints": [["hostname", "UNIQUE"]]}, 2, "UNIQUE"),
-        ({"instances": 5, "constraints": [["hostname", "MAX_PER", "2"]]}, 2, "MAX_PER"),
-        ({"instances": 3, "constraints": [["rack", "UNIQUE"]]}, 1, ""),
-        ({"instances": 8, "constraints": [["hostname", "GROUP_BY"]], "tasks": on(h1=2, h2=3, h3=3)}, 2, "GROUP_BY"),
-        ({"instances": 8, "constraints": [["hostname", "GROUP_BY"]], "tasks": on(h1=3, h2=3, h3=2)}, 2, ""),
-        ({"instances": 2, "constraints": [["hostname", "GROUP_BY"]], "tasks": on(h1=1, h2=1)}, 2, ""),
+        (app("h1 h1 h2"), 0, ""),
+        (app("h1"), 0, ""),
+        (app("h1", labels={"MARATHON_SINGLE_INSTANCE_APP": "true"}), 1, "single instance"),
+        (app("h1", container={"volumes": [{"persistent": {"size": 1}}]}), 1, "local volumes"),
+        (app("h1", container={"volumes": [{"external": {"name": "v"}}]}), 1, "external volume"),
+        (app("h1", container={"volumes": [{"hostPath": "/srv"}]}), 0, ""),
+        (app("h1", "hostname CLUSTER h1"), 1, "hostname CLUSTER h1"),
+        (app("h1", "hostname CLUSTER"), 1, "hostname CLUSTER"),
+        (app("h1", "hostname LIKE h[12]"), 0, ""),
+        (app("h1", "hostname LIKE h[19]"), 1, "LIKE"),
+        (app("h1", "hostname UNLIKE h[23]"), 1, "UNLIKE"),
+        (app("h1", r"hostname LIKE \p{Alpha}1"), 0, ""),
+        (app("h1 h2", "hostname UNIQUE"), 0, ""),
+        (app("h1 h2 h3", "hostname UNIQUE"), 1, "UNIQUE"),
+        (app("h1 h1 h2 h2 h3", "hostname MAX_PER 2"), 1, "MAX_PER"),
+        (app("h1 h1 h2 h2 h2 h3 h3 h3", "hostname GROUP_BY"), 2, "GROUP_BY"),
+        (app("h1 h1 h1 h2 h2 h2 h3 h3", "hostname GROUP_BY"), 0, ""),
+        (app("h1 h3", "rack UNIQUE"), 1, "rack UNIQUE"),
+        (app("h1", "rack UNIQUE"), 0, ""),
+        (app("h1", "rack IS a"), 0, ""),
+        (app("h1", "rack IS a", "hostname UNLIKE h2"), 1, "UNLIKE"),
+        (app("h1", "@zone IS east"), 1, "@zone"),
     ],
 )
-def test_what_cannot_move(app, candidates, stuck):
-    found = _stuck(app, AGENT, candidates)
-    assert stuck in found
-    assert bool(found) == bool(stuck)
+def test_what_cannot_move(definition, killed, reason):
+    [move] = moves(definition)
+    assert move.killed == killed
+    assert reason in move.reason
+    assert bool(move.reason) == bool(killed)
+    assert move.elsewhere == move.instances - killed
+
+
+@pytest.mark.parametrize("other", [agent("h2", deactivated=True), agent("h2", connected=False)])
+def test_agents_that_get_no_tasks_do_not_count(other):
+    [move] = moves(app("h1"), agents=[AGENT, other])
+    assert move.reason == "there is no other agent"
+
+
+def test_an_app_without_room_waits_and_is_not_killed():
+    first, second = moves(app("h1 h1", cpus=1.5), app("h1", cpus=1, id="/late"))
+    assert (first.waits, second.waits) == ("", "no other agent has enough free CPUs")
+    assert not second.killed
+
+
+def test_replacements_of_an_interrupted_drain_count():
+    [move] = moves(app("h1 h2 h3", "hostname UNIQUE"), raised={"/web": 2})
+    assert (move.instances, move.killed, move.replaced, move.elsewhere) == (2, 0, ("t0",), 2)
+
+
+def test_a_deployment_is_waited_for():
+    restart = {"affectedApps": ["/web"], "currentActions": [{"action": "RestartApplication", "app": "/web"}]}
+    [move] = moves(app("h1"), deployments=[restart])
+    assert "deployment" in move.waits
+
+
+@pytest.mark.parametrize("where", [{"agentId": "h1", "agentHostname": "other"}, {"agentHostname": "h1"}])
+def test_pods_have_constraints_too(where):
+    rule = {"fieldName": "rack", "operator": "IS", "value": "c"}
+    spec = {"containers": [{"resources": {"cpus": 1}}], "scheduling": {"placement": {"constraints": [rule]}}}
+    [move] = moves(pods=[{"id": "/pod", "spec": spec, "instances": [{"id": "i", "status": "STABLE", **where}]}])
+    assert (move.app, move.tasks, move.killed) == ("/pod", ("i",), 1)
+
+
+@pytest.mark.parametrize(
+    ("results", "readiness", "ready"),
+    [([], [], False), ([{"alive": False}], [], False), ([{"alive": True}], [], True), ([{"alive": True}], [0], False)],
+)
+def test_a_replacement_is_ready_once_all_its_checks_pass(results, readiness, ready):
+    checks = [{"taskId": "t0", "ready": bool(each)} for each in readiness]
+    definition = app("h2", healthChecks=[{}], readinessCheckResults=checks)
+    definition["tasks"][0]["healthCheckResults"] = results
+    assert workloads.read(marathon(definition))["/web"].replicas[0].ready is ready
+
+
+@pytest.mark.parametrize(
+    ("note", "now", "scaled"), [("[2, 3]", 3, [2]), ("2", 3, [2]), ("[2, 3]", 5, []), ("[2, 3]", 1, [])]
+)
+def test_undrain_scales_back_unless_somebody_has_scaled_the_app_since(note, now, scaled, tmp_path):
+    (tmp_path / "drain-h3.json").write_text(f'{{"/web": {note}, "/gone": {note}}}')
+    calls, client = [], marathon(app("h2", instances=now))
+    client.update = lambda id, fields, force: calls.append(fields["instances"])
+    drain = Drain(SimpleNamespace(agent=lambda host: AGENT), client, ClusterState(tmp_path), H3, 5)
+    drain.undo()
+    assert calls == scaled
+    assert not drain.is_unfinished
+
+
+def test_calls_follow_the_leader(monkeypatch):
+    leader = ["first"]
+    with ExitStack() as stack:
+        first, second = (
+            stack.enter_context(serving(lambda *_, name=name: (200 if name in leader else 307, {})))
+            for name in ("first", "second")
+        )
+        master = Master(HttpServer, [first.url, second.url])
+        master.agents()
+        leader[0] = "second"
+        master.deactivate(AGENT)
+        assert [body["type"] for _, _, body in second.requests] == ["DEACTIVATE_AGENT"]
+        leader.clear()
+        monkeypatch.setattr(masters, "ELECTION_SECONDS", 0)
+        with pytest.raises(MesosctlError, match="no master leads"):
+            master.drain(AGENT)
+    with pytest.raises(MesosctlError, match=r"(?s)no master responds.*--via-ssh"):
+        Master(HttpServer, [first.url]).agents()
+
+
+def test_a_master_that_asks_for_a_password_says_so():
+    with serving(lambda *_: (401, b"")) as asked, pytest.raises(MesosctlError, match="state import"):
+        Master(HttpServer, [asked.url]).agents()
 
 
 @pytest.mark.parametrize(
@@ -114,16 +170,10 @@ def test_what_cannot_move(app, candidates, stuck):
     ],
 )
 def test_the_agent_of_a_lost_host_is_found_wherever_the_master_has_it(slaves, unreachable, gone):
-    called = []
+    def route(method, path, body):
+        view = {} if method == "POST" else slaves if path == "/slaves" else unreachable
+        return 404 if view is None else 200, view
 
-    def get(path):
-        view = slaves if path == "/slaves" else unreachable
-        return SimpleNamespace(status=404 if view is None else 200, json=view)
-
-    def request(method, path, body):
-        called.append(body["mark_agent_gone"]["agent_id"]["value"])
-        return SimpleNamespace(status=200)
-
-    master = Master(lambda url: SimpleNamespace(get=get, request=request), ["http://h1:5050"])
-    assert master.mark_gone(Host(name="h3", address="10.0.0.3", roles=frozenset())) is bool(gone)
-    assert called == gone
+    with serving(route) as asked:
+        assert Master(HttpServer, [asked.url]).mark_gone(H3) is bool(gone)
+    assert [body["mark_agent_gone"]["agent_id"]["value"] for _, _, body in asked.requests if body] == gone

@@ -1,0 +1,121 @@
+"""The plan of a drain: which instances of an agent can be replaced elsewhere first, and why the others cannot."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.apps.master import Agent
+from mesosctl.apps.workloads import Workload
+from mesosctl.marathon_model import Constraint, allows
+
+RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
+ROUNDING = 0.0005
+"""Mesos counts resources to three decimal places."""
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """An app or a pod with instances on the agent."""
+
+    app: str
+    tasks: tuple[str, ...]
+    instances: int
+    """The number that it has before and after the drain."""
+    killed: int = 0
+    """How many of the tasks end without a replacement that has started before."""
+    reason: str = ""
+    """Why these have none."""
+    waits: str = ""
+    """What the drain will probably have to wait for."""
+    elsewhere: int = 0
+    """How many instances must be ready on other agents before tasks are killed."""
+
+    @property
+    def replaced(self) -> tuple[str, ...]:
+        return self.tasks[self.killed :]
+
+
+@dataclass(frozen=True, slots=True)
+class Plan:
+    agent: Agent
+    moves: tuple[Move, ...]
+    others: tuple[str, ...]
+    """Names of other frameworks with tasks there. They decide themselves what happens after these are killed."""
+
+    @property
+    def losers(self) -> set[str]:
+        """The apps, pods and frameworks that lose tasks without a replacement."""
+        return {move.app for move in self.moves if move.killed} | set(self.others)
+
+
+def moves(
+    agent: Agent, agents: Sequence[Agent], workloads: Mapping[str, Workload], raised: Mapping[str, int]
+) -> tuple[Move, ...]:
+    """What happens to the apps and pods of an agent.
+
+    `raised` has the own numbers of instances of those that an interrupted drain has scaled up.
+    """
+    candidates = [each for each in agents if each.id != agent.id and each.connected and not each.deactivated]
+    free = {each.id: dict(each.free) for each in candidates}
+    found = []
+    for workload in workloads.values():
+        if not (here := workload.on(agent)):
+            continue
+        instances, outside = raised.get(workload.id, workload.instances), len(workload.outside(agent))
+        needed = max(0, min(len(here), instances - outside))
+        placed = [each for replica in workload.replicas if not replica.ending for each in agents if replica.is_on(each)]
+        count, reason, waits = _place(workload, needed, candidates, placed, free)
+        if workload.actions and workload.id not in raised:
+            waits = "its deployment has to end first"
+        tasks = tuple(replica.id for replica in here)
+        elsewhere = min(instances, outside + count)
+        found.append(Move(workload.id, tasks, instances, needed - count, reason, waits, elsewhere))
+    return tuple(found)
+
+
+def _place(
+    workload: Workload,
+    needed: int,
+    candidates: Sequence[Agent],
+    placed: list[Agent],
+    free: Mapping[str, dict[str, float]],
+) -> tuple[int, str, str]:
+    """Place replacements as Marathon would: how many may start, why no more, and which resources they lack.
+
+    `placed` has the agent of each instance; those on the drained agent count, because they still run. The replacements
+    are added to it, and their resources are taken from `free`.
+    """
+    if needed and (workload.pinned or not candidates):
+        return 0, workload.pinned or "there is no other agent", ""
+    waits = ""
+    for count in range(needed):
+        allowed, rules = candidates, []
+        for constraint in workload.constraints:
+            values = [each.value_of(constraint.fieldName) for each in placed]
+            left = [each for each in allowed if _allows(constraint, each, values)]
+            if len(left) < len(allowed):
+                rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
+            allowed = left
+        if not allowed:
+            return count, f"no other agent meets its constraints while it runs here: {', '.join(rules)}", waits
+        chosen = min(allowed, key=lambda each: len(_lacking(workload, free[each.id])))
+        if lacking := _lacking(workload, free[chosen.id]):
+            waits = waits or f"no other agent has enough free {' and '.join(lacking)}"
+        else:
+            for name, amount in workload.needs.items():
+                free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
+        placed.append(chosen)
+    return needed, "", waits
+
+
+def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
+    try:
+        return allows(constraint, agent.value_of(constraint.fieldName), values)
+    except (re.error, ValueError):
+        return True  # Apache's Marathon has Java's patterns; in doubt, waiting is better than killing
+
+
+def _lacking(workload: Workload, free: Mapping[str, float]) -> list[str]:
+    return [RESOURCE_WORDS[name] for name, amount in workload.needs.items() if amount > free.get(name, 0) + ROUNDING]

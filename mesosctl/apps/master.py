@@ -1,0 +1,176 @@
+"""A client of the leading Mesos master: which agents there are, and the operator calls that take one out."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Host
+from mesosctl.transport import TransportError
+from mesosctl.transport.http import HttpAnswer, HttpServer
+
+Json = dict[str, Any]
+ELECTION_SECONDS = 30.0
+"""How long to wait for a leader while some masters respond. ZooKeeper notices a lost one after ten seconds."""
+NOT_LEADING = (307, 503)
+"""Statuses of a master that knows another leader, and of one that knows none or has just been elected."""
+SCALARS = ("cpus", "mem", "disk", "gpus")
+
+
+@dataclass(frozen=True, slots=True)
+class Agent:
+    """An agent as the leading master reports it."""
+
+    id: str
+    hostname: str
+    endpoint: str
+    """Address and port."""
+    deactivated: bool
+    state: str
+    """`DRAINING`, `DRAINED`, or "" if it was not drained."""
+    attributes: Mapping[str, str] = field(default_factory=dict)
+    """With `@region` and `@zone`, if it has a fault domain."""
+    free: Mapping[str, float] = field(default_factory=dict)
+    """The scalar resources that no task uses."""
+    connected: bool = True
+
+    def value_of(self, name: str) -> str | None:
+        """The value that a constraint's field has on this agent, None if it has no such field."""
+        return self.hostname if name in ("hostname", "@hostname") else self.attributes.get(name)
+
+
+class Master:
+    """The leading master. Requests follow a change of the leader.
+
+    All methods raise MesosctlError if no master leads, or if it refuses.
+    """
+
+    def __init__(self, connect: Callable[[str], HttpServer], masters: Sequence[str]) -> None:
+        """`masters`: addresses of possible leaders."""
+        self._connect = connect
+        self._masters = list(masters)
+        """The one that answered last comes first."""
+
+    def find(self, host: Host) -> Agent | None:
+        """The agent of a host, None if it is not registered."""
+        # A host whose agent got a new id is listed twice for a while.
+        return max((each for each in self.agents() if _is_of(each, host)), key=lambda a: a.connected, default=None)
+
+    def agent(self, host: Host) -> Agent:
+        """The agent of a host. Raises MesosctlError if it is not registered."""
+        if found := self.find(host):
+            return found
+        raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
+
+    def agents(self) -> list[Agent]:
+        return [_agent(each) for each in self._get("/slaves").get("slaves") or ()]
+
+    def frameworks(self, agent: Agent) -> dict[str, str]:
+        """Ids and names of the frameworks with tasks on an agent.
+
+        The master is asked, because the agent of a host that needs repair may not respond.
+        """
+        return {
+            each["id"]: each.get("name") or each["id"]
+            for each in self._get("/frameworks").get("frameworks") or ()
+            if any(task.get("slave_id") == agent.id for task in each.get("tasks") or ())
+        }
+
+    def strangers(self) -> list[str]:
+        """Names of the frameworks that are connected and have shown no credential."""
+        found = self._get("/frameworks").get("frameworks") or ()
+        return sorted(str(each.get("name")) for each in found if each.get("active") and not each.get("principal"))
+
+    def deactivate(self, agent: Agent) -> None:
+        self._call("DEACTIVATE_AGENT", agent)
+
+    def reactivate(self, agent: Agent) -> None:
+        self._call("REACTIVATE_AGENT", agent)
+
+    def drain(self, agent: Agent) -> None:
+        """Kill the tasks that are left, each with its own grace period, and keep the agent out of offers."""
+        self._call("DRAIN_AGENT", agent)
+
+    def mark_gone(self, host: Host) -> bool:
+        """Declare that the agent of a host never comes back, so that frameworks replace its tasks at once.
+
+        Returns False if the master does not know it.
+        """
+        view = self._get("/slaves")
+        # Recovered agents have not registered again since the last election.
+        known = [*(view.get("slaves") or ()), *(view.get("recovered_slaves") or ())]
+        answer = self._ask("GET", "/page/agents/unreachable")  # only of the bundled runtime
+        known += answer.json if answer.status == 200 else []
+        found = [agent for each in known if _is_of(agent := _agent(each), host)]
+        for agent in found:
+            self._call("MARK_AGENT_GONE", agent)
+        return bool(found)
+
+    def _call(self, kind: str, agent: Agent) -> None:
+        _accepted(self._ask("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}), kind)
+
+    def _get(self, path: str) -> Json:
+        found = _accepted(self._ask("GET", path), path).json
+        return found if isinstance(found, dict) else {}
+
+    def _ask(self, method: str, path: str, body: object = None) -> HttpAnswer:
+        """The leader's answer. Sending a call twice does no harm: each one declares a state."""
+        end = time.monotonic() + ELECTION_SECONDS
+        while True:
+            failures = []
+            for url in self._masters:
+                server = self._connect(url)
+                try:
+                    answer = server.request(method, path, body)
+                except TransportError as error:
+                    failures.append(error)
+                    continue
+                finally:
+                    server.close()
+                if answer.status not in NOT_LEADING:
+                    self._masters.sort(key=url.__ne__)
+                    return answer
+            if failures and len(failures) == len(self._masters):
+                raise MesosctlError(
+                    f"no master responds: {failures[0].where}: {failures[0].what}",
+                    fix="if only SSH reaches the hosts, add --via-ssh; otherwise mesosctl doctor says why",
+                )
+            if not self._masters or time.monotonic() > end:
+                raise MesosctlError("no master leads", fix="mesosctl doctor says why")
+            time.sleep(0.5)
+
+
+def _accepted(answer: HttpAnswer, request: str) -> HttpAnswer:
+    if answer.status < 300:
+        return answer
+    said = answer.body.decode(errors="replace").strip() or f"status {answer.status}"
+    fix = "does this machine have the cluster's passwords? mesosctl state import brings them"
+    raise MesosctlError(f"the master refuses {request}: {said}", fix=fix if answer.status == 401 else None)
+
+
+def _is_of(agent: Agent, host: Host) -> bool:
+    address = agent.endpoint.rpartition(":")[0].strip("[]")
+    return host.address in (address, agent.hostname) or host.name == agent.hostname
+
+
+def _agent(view: Json) -> Agent:
+    attributes = {
+        name: value if isinstance(value, str) else f"{value:.15g}"
+        for name, value in (view.get("attributes") or {}).items()
+    }
+    domain = (view.get("domain") or {}).get("fault_domain") or {}
+    total, used = view.get("resources") or {}, view.get("used_resources") or {}
+    deactivated = bool(view.get("deactivated"))
+    return Agent(
+        id=str(view.get("id", "")),
+        hostname=str(view.get("hostname", "")),
+        endpoint=str(view.get("pid", "")).rpartition("@")[2],
+        deactivated=deactivated,
+        state=str((view.get("drain_info") or {}).get("state", "")),
+        attributes=attributes | {f"@{part}": domain[part]["name"] for part in ("region", "zone") if part in domain},
+        free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
+        connected=bool(view.get("active", True)),
+    )

@@ -1,0 +1,165 @@
+"""`mesosctl drain` and `undrain` as an operator types them, with a real Marathon, a master and three agents."""
+
+import json
+import os
+import signal
+import subprocess
+import sys
+from collections import Counter
+
+import pytest
+import yaml
+
+from mesosctl.errors import ExitCode
+from tests.integration.marathon import Marathon
+from tests.integration.marathon_site import Site
+from tests.integration.programs import Scheduler
+
+A1 = "127.0.1.1"
+
+
+class Operator:
+    def __init__(self, site, marathon):
+        self.site, self.marathon = site, marathon
+        self.inventory = site.folder / "inventory.yaml"
+        self.write("zookeeper", "master", "marathon")
+
+    def write(self, *roles):
+        hosts = {f"a{number}": {"address": self.site.host(number), "roles": ["agent"]} for number in (1, 2, 3)}
+        document = {
+            "name": "drained",
+            "hosts": {"m": {"address": "127.0.0.1", "roles": list(roles)}, **hosts},
+            "mesos": {"master": {"port": self.site.masters[0]}},
+            "marathon": {"port": self.marathon.port},
+        }
+        self.inventory.write_text(yaml.safe_dump(document))
+
+    def __call__(self, line, code=ExitCode.OK):
+        """The document that a command prints."""
+        command = [sys.executable, "-m", "mesosctl", *line.split(), "-i", str(self.inventory), "-o", "json"]
+        environment = {**os.environ, "MESOSCTL_STATE": str(self.site.folder / "controller")}
+        done = subprocess.run(command, capture_output=True, text=True, env=environment, timeout=120)
+        assert done.returncode == code, done.stderr
+        return json.loads(done.stdout)
+
+    def only_on_a1(self, *definitions):
+        """Run apps and pods while the other agents get no tasks."""
+        self("drain a2 -y")
+        self("drain a3 -y")
+        for definition in definitions:
+            self.marathon.change("POST", "/v2/pods" if "containers" in definition else "/v2/apps", definition)
+        self.marathon.until_deployed()
+        self("undrain a2")
+        self("undrain a3")
+
+    def running(self):
+        """The host of each running task, by id."""
+        state = self.site.state()
+        hosts = {each["id"]: each["hostname"] for each in state["slaves"]}
+        tasks = [task for framework in state["frameworks"] for task in framework["tasks"]]
+        return {task["id"]: hosts[task["slave_id"]] for task in tasks if task["state"] == "TASK_RUNNING"}
+
+    def counts(self):
+        return Counter(id.partition(".")[0] for id in self.running())
+
+    def instances(self):
+        return {app["id"]: app["instances"] for app in self.marathon.get("/v2/apps").json["apps"]}
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory):
+    site = Site(tmp_path_factory.mktemp("drain"))
+    try:
+        site.start_master()
+        for number, rack in ((1, "a"), (2, "a"), (3, "b")):
+            site.start_agent(number, f"--attributes=rack:{rack}")
+        marathon = Marathon(site.folder, site.master, f"file://{site.folder / 'state'}")
+        marathon.start("--disable_ha")
+        try:
+            marathon.until(lambda: marathon.get("/v2/info").json["frameworkId"])
+            yield site, marathon
+        finally:
+            marathon.kill(signal.SIGTERM)
+    finally:
+        site.stop()
+
+
+@pytest.fixture
+def operator(cluster):
+    made = Operator(*cluster)
+    yield made
+    made.marathon.request("DELETE", "/v2/groups?force=true")
+    made.marathon.until_deployed()
+    made("undrain a1")
+
+
+def sleeper(id, **fields):
+    return {"id": id, "cmd": "sleep 1000", "cpus": 0.01, "mem": 16, **fields}
+
+
+def test_replacements_start_first_and_the_rest_is_listed(operator):
+    container = {"name": "c", "resources": {"cpus": 0.01, "mem": 16}, "exec": {"command": {"shell": "sleep 1000"}}}
+    single = {
+        "labels": {"MARATHON_SINGLE_INSTANCE_APP": "true"},
+        "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0},
+    }
+    operator.only_on_a1(
+        sleeper("web", instances=2),
+        sleeper("single", **single),
+        sleeper("rack", constraints=[["rack", "UNIQUE"], ["rack", "IS", "a"]]),
+        {"id": "/pod", "scaling": {"kind": "fixed", "instances": 2}, "containers": [container]},
+    )
+    before = operator.running()
+    plan = operator("drain a1 -n", ExitCode.CHANGES_PENDING)["apps"]
+    assert {app["id"]: app["replaced"] for app in plan} == {"/web": 2, "/pod": 2, "/single": 0, "/rack": 0}
+    assert operator.running() == before
+
+    operator("drain a1 -y")
+    wanted = {"web": 2, "pod": 2, "single": 1, "rack": 1}
+    operator.marathon.until(lambda: operator.counts() == wanted)
+    assert A1 not in operator.running().values()
+    assert operator.instances() == {"/web": 2, "/single": 1, "/rack": 1}
+    assert operator.marathon.get("/v2/pods/pod").json["scaling"]["instances"] == 2
+    [framework] = operator.site.state()["frameworks"]
+    for name in ("web", "pod"):
+        tasks = [task for task in framework["tasks"] + framework["completed_tasks"] if task["id"].startswith(name)]
+        times = {task["id"]: {each["state"]: each["timestamp"] for each in task["statuses"]} for task in tasks}
+        started = [times[id]["TASK_RUNNING"] for id in operator.running() if id in times]
+        assert max(started) < min(times[id]["TASK_KILLED"] for id in before if id in times)
+
+
+def test_a_drain_without_room_kills_nothing_and_can_be_continued(operator):
+    unique = sleeper("unique", constraints=[["hostname", "UNIQUE"], ["rack", "IS", "a"]])
+    operator.only_on_a1(sleeper("big", cpus=3), unique)
+    operator.marathon.change("POST", "/v2/apps", sleeper("filler", cpus=3, instances=2))
+    operator.marathon.until_deployed()
+    before = operator.running()
+
+    for give_up in (True, False):
+        failed = operator("drain a1 -y --timeout 1", ExitCode.FAILED)
+        assert failed["apps"][0]["waits"] == "no other agent has enough free CPUs"
+        assert "/big has no replacement" in failed["error"]["message"]
+        assert before.items() <= operator.running().items()
+        assert operator.instances() == {"/big": 2, "/filler": 2, "/unique": 2}
+        if give_up:
+            operator("undrain a1")
+            operator.marathon.until_deployed()
+            assert operator.instances() == {"/big": 1, "/filler": 2, "/unique": 1}
+
+    operator.marathon.change("DELETE", "/v2/apps/filler")
+    assert not any(app["killed"] for app in operator("drain a1 -y")["apps"])
+    assert operator.instances() == {"/big": 1, "/unique": 1}
+    assert A1 not in operator.running().values()
+
+
+def test_a_cluster_without_marathon(operator):
+    operator.write("zookeeper", "master")
+    scheduler = Scheduler(operator.site.masters[0], name="batch")
+    try:
+        scheduler.launch("job", "sleep 1000")
+        scheduler.until("TASK_RUNNING")
+        host = f"a{operator.running()['job'][-1]}"
+        assert operator(f"drain {host} -n", ExitCode.CHANGES_PENDING)["frameworks"] == ["batch"]
+    finally:
+        scheduler.call("TEARDOWN")
+        scheduler.close()
