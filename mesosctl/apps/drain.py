@@ -52,9 +52,9 @@ class Drain:
     def is_unfinished(self) -> bool:
         return self._notes.exists()
 
-    def plan(self) -> Plan:
-        """What a drain would do now."""
-        return self._plan(self._read())
+    def plan(self, successor: str = "") -> Plan:
+        """What a drain would do now, or once a host named `successor` has joined with the same settings."""
+        return self._plan(self._read(), successor)
 
     def run(self, agreed: Plan, tell: Callable[[str], None]) -> None:
         """Return once the agent has no tasks. Kills nothing without a replacement but what `agreed` lists.
@@ -88,11 +88,13 @@ class Drain:
     def _read(self) -> Workloads:
         return workloads.read(self._marathon) if self._marathon else {}
 
-    def _plan(self, found: Workloads) -> Plan:
-        agent = self._master.agent(self._host)
+    def _plan(self, found: Workloads, successor: str = "") -> Plan:
+        agent, agents = self._master.agent(self._host), self._master.agents()
+        if successor:
+            agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
         own = self._marathon.info().get("frameworkId") if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
-        return Plan(agent, drain_plan.moves(agent, self._master.agents(), found, self._raised(found)), others)
+        return Plan(agent, drain_plan.moves(agent, agents, found, self._raised(found)), others)
 
     def _wait_for_deployments(self, agent: Agent, tell: Callable[[str], None]) -> None:
         """Scaling an app would cancel its deployment, and that may still need this agent."""

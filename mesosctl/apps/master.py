@@ -33,8 +33,10 @@ class Agent:
     """`DRAINING`, `DRAINED`, or "" if it was not drained."""
     attributes: Mapping[str, str] = field(default_factory=dict)
     """With `@region` and `@zone`, if it has a fault domain."""
+    total: Mapping[str, float] = field(default_factory=dict)
+    """Its scalar resources."""
     free: Mapping[str, float] = field(default_factory=dict)
-    """The scalar resources that no task uses."""
+    """The part of them that no task uses."""
     connected: bool = True
 
     def value_of(self, name: str) -> str | None:
@@ -163,14 +165,14 @@ def _agent(view: Json) -> Agent:
     }
     domain = (view.get("domain") or {}).get("fault_domain") or {}
     total, used = view.get("resources") or {}, view.get("used_resources") or {}
-    deactivated = bool(view.get("deactivated"))
     return Agent(
         id=str(view.get("id", "")),
         hostname=str(view.get("hostname", "")),
         endpoint=str(view.get("pid", "")).rpartition("@")[2],
-        deactivated=deactivated,
+        deactivated=bool(view.get("deactivated")),
         state=str((view.get("drain_info") or {}).get("state", "")),
         attributes=attributes | {f"@{part}": domain[part]["name"] for part in ("region", "zone") if part in domain},
+        total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
         connected=bool(view.get("active", True)),
     )

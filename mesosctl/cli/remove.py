@@ -83,8 +83,11 @@ class Departure:
         self._moves: Plan | None = None
         self._volumes = 0
 
-    def look(self) -> None:
-        """Find out what has to move. Raises RefusedError, before anything changes, if the host cannot leave."""
+    def look(self, successor: str = "") -> None:
+        """Find out what has to move, once a host named `successor` has joined.
+
+        Raises RefusedError, before anything changes, if the host cannot leave.
+        """
         name, session = self._host.name, self._session
         if not self._force:
             use(session, self._before, self._host)
@@ -93,12 +96,12 @@ class Departure:
             report = session.execute(steps, undo, action="remove", guarded=False, quiet=True)
             expect(report, f"if {name} is lost for good: --force")
             if self._host.has(Role.AGENT):
-                self._look_at_agent()
+                self._look_at_agent(successor)
         note_departure(self._host, self._after, self._moves, force=self._force)
         use(session, self._after)
         session.execute(workflow.steps_for(session.limit), PLAN, action="remove", quiet=True)
 
-    def _look_at_agent(self) -> None:
+    def _look_at_agent(self, successor: str) -> None:
         with self._session.run("remove") as run:
             run.gather()
         expect(run.report, AGAIN)
@@ -111,7 +114,7 @@ class Departure:
                 raise  # they could be moved, once a master responds
             return
         if is_registered:
-            self._moves = drain_of(self._site, self._before, self._host).plan()
+            self._moves = drain_of(self._site, self._before, self._host).plan(successor)
 
     def show(self) -> None:
         """Print what will happen."""
@@ -131,6 +134,16 @@ class Departure:
             click.echo(f"  {name}: everything that mesosctl installed is removed, with all data and logs")
         lost = "; its address is among the lost_hosts, which no other host answers" if self._force else ""
         click.echo(f"  {self._path.name}: {name} is deleted{lost}")
+
+    def refuse_more_than(self, agreed: Departure) -> None:
+        """Raise MesosctlError if tasks would be killed that the plan of `agreed` did not list."""
+        now, before = (each._moves.losers if each._moves else set() for each in (self, agreed))
+        if agreed._moves and (more := sorted(now - before)):
+            raise MesosctlError(
+                f"by now, tasks of {', '.join(more)} would be killed too; none was killed",
+                where=self._host.name,
+                fix=f"see the new plan: mesosctl remove {self._host.name}",
+            )
 
     def go(self, timeout: float) -> None:
         """Move its tasks, undo everything on it, and remove it from the inventory and from the other hosts' files."""

@@ -61,7 +61,7 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     if gone.has(Role.ZOOKEEPER):
         click.echo(f"  ZooKeeper: {name} joins as server {planned.host(name).zookeeper_id}")
     if departure:
-        departure.look()
+        departure.look(successor=name)
         departure.show()
     else:
         note_departure(gone, planned, None, force=True)
@@ -77,10 +77,11 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     session = Session(cluster.path, RunOptions(), stages=STAGE_NAMES)
     fix = "then run: mesosctl bootstrap" if force else f"then run: mesosctl bootstrap, and mesosctl remove {old}"
     expect(session.execute(workflow.steps_for(session.limit), APPLY, action="replace"), fix)
-    if not force:
+    if agreed := departure:
         site.reread()
         departure = Departure(site, old)
         departure.look()
+        departure.refuse_more_than(agreed)
         departure.go(timeout)
     click.echo(f"\n{name} has replaced {old}. Next: mesosctl status")
     return ExitCode.OK

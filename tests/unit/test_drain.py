@@ -2,6 +2,7 @@
 
 from contextlib import ExitStack
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 
@@ -133,6 +134,27 @@ def test_undrain_scales_back_unless_somebody_has_scaled_the_app_since(note, now,
     drain.undo()
     assert calls == scaled
     assert not drain.is_unfinished
+
+
+def test_the_successor_of_a_host_takes_its_tasks(tmp_path):
+    alone = agent("h1", total={"cpus": 2}, free={})
+    master = SimpleNamespace(agent=lambda host: alone, agents=lambda: [alone], frameworks=lambda agent: {})
+    client = marathon(app("h1", "rack IS a", cpus=2))
+    client.info = dict
+    drain = Drain(master, client, ClusterState(tmp_path), H3, 5)
+    assert drain.plan().losers == {"/web"}
+    [move] = drain.plan(successor="h9").moves
+    assert (move.killed, move.waits) == (0, "")
+
+
+def test_nothing_is_killed_that_the_operator_has_not_seen(tmp_path):
+    master = Mock(**{"agent.return_value": AGENT, "agents.return_value": [AGENT], "frameworks.return_value": {}})
+    drain = Drain(master, None, ClusterState(tmp_path), H3, 5)
+    agreed = drain.plan()
+    master.frameworks.return_value = {"F1": "spark"}
+    with pytest.raises(MesosctlError, match="spark would be killed too"):
+        drain.run(agreed, print)
+    master.drain.assert_not_called()
 
 
 def test_calls_follow_the_leader(monkeypatch):
