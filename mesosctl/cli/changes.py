@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import click
 
@@ -25,7 +25,7 @@ class Change:
 
 def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool) -> Iterator[str]:
     """The changes of a report as lines of text. `titles` has the title of each stage by name, in the stages' order."""
-    found = grouped(report)
+    found = grouped(report, diffs=diffs)
     # A stage that the run has added, such as a server joining the ensemble, keeps its place.
     in_order = (stage for stage in titles if stage in found)
     for stage in [next(in_order) if stage in titles else stage for stage in found]:
@@ -37,15 +37,17 @@ def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool)
                 yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())
 
 
-def grouped(report: Report) -> dict[str, list[Change]]:
-    """The changes by stage, in the order in which they were made."""
+def grouped(report: Report, *, diffs: bool) -> dict[str, list[Change]]:
+    """The changes by stage, in the order in which they were made. Without `diffs`, those that differ only there are
+    one."""
     stages: dict[str, dict[Result, Change]] = {}
     for name, host in report.hosts.items():
         for stage in host.stages:
             for result in stage.results:
                 if result.status in CHANGES:
                     changes = stages.setdefault(stage.stage, {})
-                    changes.setdefault(result, Change(result)).hosts.append(name)
+                    shown = result if diffs else replace(result, diff="")
+                    changes.setdefault(shown, Change(shown)).hosts.append(name)
     return {stage: list(changes.values()) for stage, changes in stages.items()}
 
 

@@ -251,6 +251,8 @@ class TestChanges:
             *(f"      {line}" for line in diff.splitlines()),
             "  file /etc/0  h3",
         ]
+        brief = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, 80, diffs=False)]
+        assert brief[2:] == ["  file /etc/0  h1-h3"]
 
     def test_resources_that_are_up_to_date_are_not_changes(self) -> None:
         assert list(changes.lines(report(host("h1", Status.OK, Status.FAILED)), {}, 80, diffs=True)) == []
