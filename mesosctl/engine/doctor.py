@@ -155,6 +155,9 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
         for name, end in ends.items():
             if cause := _ending(end, name, fix, now):
                 yield cause
+        if cluster.moving:
+            evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
+            yield Cause("moving", "not completely secured", (), evidence, "mesosctl secure")
         if stored and stored.rotating:
             evidence = "passwords that are being replaced are still accepted"
             yield Cause("rotation", "unfinished rotation", (), evidence, "mesosctl secure --rotate")

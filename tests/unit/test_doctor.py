@@ -100,6 +100,12 @@ def test_certificates_that_expire():
     assert found == [("certificate", ("z1",)), ("certificate", ("z2",))]
 
 
+def test_a_cluster_that_is_half_secured(tmp_path):
+    cluster = replace(CLUSTER, secure="moving", state_dir=tmp_path)
+    found = causes(host("z1", "leader"), host("z2", "follower"), host("z3", "follower"), cluster=cluster)
+    assert found == [("moving", ())]
+
+
 def test_tasks_without_an_owner():
     alone = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
     state = HostStatus(host="z1", standings={Role.MASTER: MasterState(standing="leader", disconnected=1)})
