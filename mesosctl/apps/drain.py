@@ -90,7 +90,7 @@ class Drain:
 
     def _plan(self, found: Workloads, successor: str = "") -> Plan:
         agent, agents = self._master.agent(self._host), self._master.agents()
-        if successor:
+        if successor and not any(each.hostname == successor for each in agents):
             agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
         own = self._marathon.info().get("frameworkId") if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)

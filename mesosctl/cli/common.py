@@ -5,7 +5,8 @@ from __future__ import annotations
 import functools
 import json
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, fields
 from pathlib import Path
 from typing import Any, TypeVar
@@ -20,6 +21,7 @@ from mesosctl.inventory.find import find_inventory
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _META = "mesosctl.inventory"
+CONTINUE = "Completed steps stay in place. Run the command again to continue."
 
 
 def inventory_option(function: Function) -> Function:
@@ -219,6 +221,16 @@ def agree(question: str, yes: bool) -> None:
     if not sys.stdin.isatty():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix="give --yes")
     confirm(question)
+
+
+@contextmanager
+def resumable() -> Iterator[None]:
+    """For work that continues where it stopped: says so after Ctrl-C."""
+    try:
+        yield
+    except KeyboardInterrupt:
+        click.echo(f"\n{CONTINUE}", err=True)
+        raise
 
 
 def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:

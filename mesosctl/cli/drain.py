@@ -11,7 +11,7 @@ from mesosctl.apps.drain import Drain
 from mesosctl.apps.drain_plan import Plan
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
-from mesosctl.cli.common import agree, dry_run_option, yes_option
+from mesosctl.cli.common import agree, dry_run_option, resumable, yes_option
 from mesosctl.engine import audit
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster, Host, Role
@@ -59,7 +59,8 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> Ex
             changed(change)
             click.echo(change)
 
-        work.run(found, tell)
+        with resumable():
+            work.run(found, tell)
         changed("agent drained")
     click.echo(f"{host} is drained. Next: reboot or repair it, then mesosctl undrain {host}")
     return ExitCode.OK

@@ -9,6 +9,7 @@ from __future__ import annotations
 import socket
 from collections.abc import Callable
 from dataclasses import replace
+from pathlib import Path
 from typing import Any, TypeVar
 
 import click
@@ -16,16 +17,19 @@ import click
 from mesosctl.apps.drain_plan import Plan
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
-from mesosctl.cli.common import RunOptions, agree, dry_run_option, yes_option
+from mesosctl.cli.apply import apply
+from mesosctl.cli.common import RunOptions, agree, dry_run_option, resumable, yes_option
 from mesosctl.cli.drain import drain_of, note_moves, show_moves, timeout_option
 from mesosctl.cli.keys import locked_out
-from mesosctl.cli.session import STAGE_NAMES, Session
+from mesosctl.cli.session import STAGE_NAMES, Session, exit_code
 from mesosctl.engine import reset, workflow
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.state import ClusterState
+from mesosctl.private_files import state_folder
 from mesosctl.report import Report
 from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.text import plural
@@ -53,13 +57,16 @@ def remove(host: str, force: bool, dry_run: bool, yes: bool, timeout: float, sit
     that mesosctl installed is removed, with all data and logs. Then the inventory no longer has the host. Lists all
     this and asks first. If it is interrupted, run it again.
     """
+    if has_left_inventory(site, host):
+        return finish(site, host, "remove", yes=yes, dry_run=dry_run)
     departure = Departure(site, host, force=force)
     departure.look()
     departure.show()
     if dry_run:
         return ExitCode.CHANGES_PENDING
     agree(f"Remove {host}?", yes)
-    departure.go(timeout)
+    with resumable():
+        departure.go(timeout)
     click.echo(f"\n{host} is removed. Next: mesosctl status")
     return ExitCode.OK
 
@@ -154,10 +161,11 @@ class Departure:
                 drain_of(self._site, self._before, self._host, timeout).run(self._moves, click.echo)
             self._leave_ensemble()
             self._undo()
-        edit.write(self._path, self._inventory)
+        write_inventory(self._before, self._host.name, self._inventory)
         use(self._session, self._after)
         steps = workflow.steps_for(self._session.limit)
-        expect(self._session.execute(steps, APPLY, action="remove"), "then run: mesosctl bootstrap")
+        expect(self._session.execute(steps, APPLY, action="remove"), AGAIN)
+        leaving(self._before, self._host.name).unlink(missing_ok=True)
 
     def _leave_ensemble(self) -> None:
         if not self._host.has(Role.ZOOKEEPER):
@@ -178,6 +186,40 @@ class Departure:
             click.echo(f"{self._host.name}: the operator's key was kept, because there is no other way to log in")
 
 
+def leaving(cluster: Cluster, name: str) -> Path:
+    return ClusterState(cluster.state_dir).leaving(name)
+
+
+def write_inventory(cluster: Cluster, name: str, data: bytes) -> None:
+    """Replace the inventory, and note why: the same command must be accepted again, whatever hosts it has then."""
+    with state_folder(ClusterState(cluster.state_dir)):
+        leaving(cluster, name).touch(mode=0o600)
+    edit.write(cluster.path, data)
+
+
+def has_left_inventory(site: Site, name: str) -> bool:
+    """Whether a run has deleted this host from the inventory, and stopped before the other hosts knew it."""
+    return bool(site.cluster and not site.cluster.has_host(name) and leaving(site.cluster, name).exists())
+
+
+def finish(site: Site, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+    """Continue after `has_left_inventory`: bring the other hosts to what the inventory says."""
+    assert site.cluster
+    outcome.note(cluster=site.cluster.name, host=name)
+    click.echo(f"{name} has left the inventory already; this updates the other hosts.")
+    session = Session(site.cluster.path, RunOptions(), stages=STAGE_NAMES)
+    with resumable():
+        report = apply(
+            session, workflow.steps_for(session.limit), action=action, yes=yes, dry_run=dry_run, guarded=True
+        )
+        expect(report, AGAIN)
+    if dry_run:
+        return exit_code(report)
+    leaving(site.cluster, name).unlink(missing_ok=True)
+    click.echo(f"\n{name} is removed. Next: mesosctl status")
+    return ExitCode.OK
+
+
 def note_departure(host: Host, after: Cluster, moves: Plan | None, *, force: bool) -> None:
     """Put a host that leaves into the command's document. `after` is the cluster without it."""
     members = [member.name for member in after.with_role(Role.ZOOKEEPER)]
@@ -192,10 +234,7 @@ def inventory_of(site: Site, name: str) -> tuple[Cluster, Host]:
         raise UsageError("an inventory is needed", fix="give -i FILE instead of --marathon")
     if not cluster.has_host(name):
         known = ", ".join(host.name for host in cluster.hosts)
-        raise UsageError(
-            f"the inventory has no host {name}",
-            fix=f"known: {known}. If an earlier run was interrupted, finish it with: mesosctl bootstrap",
-        )
+        raise UsageError(f"the inventory has no host {name}", fix=f"known: {known}")
     return cluster, cluster.host(name)
 
 

@@ -6,16 +6,21 @@ import click
 
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site
-from mesosctl.cli.common import RunOptions, agree
+from mesosctl.cli.common import RunOptions, agree, resumable
 from mesosctl.cli.remove import (
+    AGAIN,
     Departure,
     address_of,
     departure_options,
     expect,
+    finish,
+    has_left_inventory,
     inventory_of,
+    leaving,
     mark_gone,
     note_departure,
     use,
+    write_inventory,
 )
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.engine import workflow
@@ -38,10 +43,16 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
 
     NEW joins first, and then OLD is removed as with `remove`. With --force OLD is not contacted: its ZooKeeper server
     loses its vote, NEW joins with an id of its own, and no host answers OLD if it returns. Lists all this and asks.
+    If it is interrupted, run it again.
     """
+    if has_left_inventory(site, old):
+        return finish(site, old, "replace", yes=yes, dry_run=dry_run)
     cluster, gone = inventory_of(site, old)
-    name, address = _new_host(new, cluster)
-    inventory = edit.with_successor(cluster.path, old, name, address, keep=not force)
+    name, address = _new_host(new, cluster, old)
+    if not cluster.has_host(name):
+        inventory = edit.with_successor(cluster.path, old, name, address, keep=not force)
+    else:  # an interrupted run has added it
+        inventory = edit.without_host(cluster.path, old) if force else edit.read(cluster.path)
     if force:
         inventory = edit.with_lost_host(cluster.path, inventory, address_of(gone))
     planned = read_bytes(inventory, cluster.path).cluster
@@ -70,30 +81,37 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     if dry_run:
         return ExitCode.CHANGES_PENDING
     agree(f"Replace {old} by {name}?", yes)
-    store(planned, shown)
-    if force:
-        mark_gone(site, gone)
-    edit.write(cluster.path, inventory)
-    session = Session(cluster.path, RunOptions(), stages=STAGE_NAMES)
-    fix = "then run: mesosctl bootstrap" if force else f"then run: mesosctl bootstrap, and mesosctl remove {old}"
-    expect(session.execute(workflow.steps_for(session.limit), APPLY, action="replace"), fix)
-    if agreed := departure:
-        site.reread()
-        departure = Departure(site, old)
-        departure.look()
-        departure.refuse_more_than(agreed)
-        departure.go(timeout)
+    with resumable():
+        store(planned, shown)
+        if force:
+            mark_gone(site, gone)
+        write_inventory(cluster, old, inventory)
+        session = Session(cluster.path, RunOptions(), stages=STAGE_NAMES)
+        expect(session.execute(workflow.steps_for(session.limit), APPLY, action="replace"), AGAIN)
+        if agreed := departure:
+            site.reread()
+            departure = Departure(site, old)
+            departure.look()
+            departure.refuse_more_than(agreed)
+            departure.go(timeout)
+    leaving(cluster, old).unlink(missing_ok=True)
     click.echo(f"\n{name} has replaced {old}. Next: mesosctl status")
     return ExitCode.OK
 
 
-def _new_host(text: str, cluster: Cluster) -> tuple[str, str]:
+def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
     """Name and address. Raises UsageError."""
     [target] = targets([text])
     if (target.user, target.port) != ("root", 22):
         raise UsageError("the new host is logged in to as the old one is", fix="give NAME=ADDRESS only")
-    if any(target.name == host.name or target.address == host.address for host in cluster.hosts):
-        fix = "finish an interrupted run with `mesosctl bootstrap`, then `mesosctl remove` the old host"
+    taken = [
+        (host.name, host.address)
+        for host in cluster.hosts
+        if target.name == host.name or target.address == host.address
+    ]
+    was_added = taken == [(target.name, target.address)] and target.name != old and leaving(cluster, old).exists()
+    if taken and not was_added:
+        fix = f"name a new host; to do without one: mesosctl remove {old}"
         raise UsageError(f"the inventory has {target.name} or its address already", fix=fix)
     return target.name, target.address
 

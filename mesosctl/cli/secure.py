@@ -15,7 +15,7 @@ import click
 from mesosctl.cli import outcome, summary
 from mesosctl.cli.app_connection import Site
 from mesosctl.cli.apply import apply, need_terminal, show_changes
-from mesosctl.cli.common import RunOptions, agree, dry_run_option, inventory_option, run_options, yes_option
+from mesosctl.cli.common import RunOptions, agree, dry_run_option, inventory_option, resumable, run_options, yes_option
 from mesosctl.cli.keys import make_keys
 from mesosctl.cli.remove import expect, use
 from mesosctl.cli.services import login_lines
@@ -77,7 +77,8 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
         if dry_run:
             return ExitCode.CHANGES_PENDING
         agree("Rotate them?", yes)
-        _rotate(session, inventory)
+        with resumable():
+            _rotate(session, inventory)
     else:
         outcome.note(change="bootstrap")
         report = apply(
@@ -122,10 +123,11 @@ def _turn_on(session: Session, inventory: Path, *, dry_run: bool, yes: bool) -> 
     if dry_run:
         return
     agree(f"Secure the cluster {session.cluster.name}?", yes)
-    _bootstrap(session, inventory, first)
-    if is_running:
-        _require_credentials(inventory)
-        _bootstrap(session, inventory, True)
+    with resumable():
+        _bootstrap(session, inventory, first)
+        if is_running:
+            _require_credentials(inventory)
+            _bootstrap(session, inventory, True)
 
 
 def _rotate(session: Session, inventory: Path) -> None:

@@ -23,7 +23,7 @@ from typing import Any
 
 import click
 
-from mesosctl.cli.common import RunOptions, print_document
+from mesosctl.cli.common import CONTINUE, RunOptions, print_document
 from mesosctl.cli.display import COLOURS
 from mesosctl.report import HostFailure, HostReport, Report, Status
 from mesosctl.text import plural
@@ -175,7 +175,7 @@ def _stopped(report: Report, width: int) -> list[str]:
     return [
         "",
         *(["Stopped at:", *found] if found else []),
-        "Completed steps stay in place. Run the command again to continue.",
+        CONTINUE,
     ]
 
 

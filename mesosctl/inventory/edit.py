@@ -26,7 +26,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     Raises RefusedError if that cannot be done safely, naming the lines to delete by hand, or if the other hosts would
     not make a valid cluster.
     """
-    data = _read(path) if data is None else data
+    data = read(path) if data is None else data
     lines = data.splitlines(keepends=True)
     first, end = _lines_of(data, lines, name)
     edited = b"".join(lines[:first] + lines[end:])
@@ -39,7 +39,7 @@ def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool) 
 
     The new host comes in the place of the old one, or after it with `keep`. Raises RefusedError as `without_host` does.
     """
-    data = _read(path)
+    data = read(path)
     lines = data.splitlines(keepends=True)
     first, end = _lines_of(data, lines, old)
     hosts = yaml.safe_load(data)["hosts"]
@@ -72,7 +72,7 @@ def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
 
 def with_secure(path: Path, value: bool | str) -> bytes:
     """The inventory with this value of `secure`. Raises RefusedError as `without_host` does."""
-    data = _read(path)
+    data = read(path)
     text = str(value).lower().encode()
     edited, count = re.subn(rb"^(secure:[ \t]*)[^\s#]*", rb"\g<1>" + text, data, flags=re.M)
     if not count:
@@ -108,7 +108,7 @@ def write(path: Path, data: bytes) -> None:
         temporary.unlink(missing_ok=True)
 
 
-def _read(path: Path) -> bytes:
+def read(path: Path) -> bytes:
     """The content of an inventory as UTF-8, in which it is edited."""
     data = path.read_bytes()
     return decoded(data).encode() if utf16(data) else data

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from pathlib import Path
+from urllib.parse import quote
 
 
 def state_home() -> Path:
@@ -78,6 +79,10 @@ class ClusterState:
     def audit(self) -> Path:
         """The audit log: one JSON object a line."""
         return self.folder / "audit.jsonl"
+
+    def leaving(self, host: str) -> Path:
+        """Exists from the moment `remove` or `replace` edits the inventory until that host has left."""
+        return self.folder / f".leaving-{quote(host, safe='')}"
 
     @property
     def lock(self) -> Path:

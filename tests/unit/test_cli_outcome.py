@@ -13,7 +13,7 @@ from mesosctl import lab
 from mesosctl.apps.drain import Drain
 from mesosctl.apps.drain_plan import Move, Plan
 from mesosctl.apps.master import Agent
-from mesosctl.cli import backup, check, main, replace, secure
+from mesosctl.cli import backup, check, main, remove, replace, secure
 from mesosctl.cli.app_connection import Site
 from mesosctl.engine import status, upgrade, workflow
 from mesosctl.engine.backup import trees, znodes
@@ -110,6 +110,39 @@ def test_the_result_has_no_plans(document, master):
     found = document("remove a1 --force -y")
     assert (found["result"], found["zookeeper_members"]) == ("ok", ["m1", "m2", "m3"])
     assert [run["counts"]["changed"] for run in found["runs"]] == [1]
+
+
+@pytest.mark.parametrize("option", ["", "--force"])
+@pytest.mark.parametrize("line", ["remove a1", "replace a1 a2=192.0.2.9"])
+def test_an_interrupted_departure_is_continued_by_the_same_command(line, option, cli, master, writes, monkeypatch):
+    monkeypatch.setattr(replace, "scan", lambda *_: [])
+    monkeypatch.setattr(remove, "locked_out", lambda *_: (Mock(interrupted=False), frozenset()))
+    execute, inventory = workflow.execute, Path("inventory.yaml")
+    cli(f"{line} {option} -y")
+    runs, wanted = writes.count(True), inventory.read_text()
+    cli(f"{line} {option} -y", 64)
+
+    for last in range(runs):
+
+        def interrupted(*arguments, last=last, **options):
+            report = execute(*arguments, **options)
+            report.interrupted = writes.count(True) > last
+            return report
+
+        inventory.write_text(INVENTORY)
+        writes.clear()
+        monkeypatch.setattr(workflow, "execute", interrupted)
+        assert "Run the command again" in cli(f"{line} {option} -y", 130).err
+        monkeypatch.setattr(workflow, "execute", execute)
+        writes.clear()
+        assert cli(f"{line} {option} -y").out.endswith("Next: mesosctl status\n")
+        assert any(writes)
+        assert inventory.read_text() == wanted
+
+
+def test_a_host_of_the_cluster_replaces_no_other(cli, master):
+    address = yaml.safe_load(INVENTORY)["hosts"]["m1"]["address"]
+    assert "has m1 or its address already" in cli(f"replace a1 m1={address} -y", 64).err
 
 
 @pytest.mark.parametrize("action", ["drain", "undrain"])
