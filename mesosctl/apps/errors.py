@@ -55,7 +55,9 @@ def failure(answer: HttpAnswer, where: str) -> MesosctlError:
     if answer.status == 404:
         return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
     if answer.status in AGAIN:
-        return Unavailable(message, where=where, fix="a new leader is elected within seconds: try again")
+        return Unavailable(
+            message, where=where, fix="try again; if no leader is elected soon, mesosctl doctor says why"
+        )
     return MarathonError(f"{message} (status {answer.status})", where=where)
 
 
