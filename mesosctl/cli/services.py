@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import secrets
 import time
-from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
 
+from mesosctl.cli import versions
 from mesosctl.cli.apply import apply, change_options, need_terminal
 from mesosctl.cli.common import (
     RunOptions,
@@ -29,18 +29,17 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
-from mesosctl.cli.summary import duration, host_list, versions_text
+from mesosctl.cli.summary import duration, host_list
 from mesosctl.engine import services
 from mesosctl.engine.logs import service_named
 from mesosctl.engine.status import ClusterStatus, gather
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
-from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.text import plural
 
 NONE = "none"
@@ -231,7 +230,8 @@ def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
     for component in COMPONENTS:
         if health := found.healths.get(component.probe.summary_key):
             yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
-    yield from _versions(found.hosts)
+    yield from versions.present(found.hosts)
+    yield from versions.unfinalized(found.hosts)
     overall = (
         click.style("green", fg="green", bold=True) if found.green else click.style("not green", fg="red", bold=True)
     )
@@ -249,24 +249,6 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
     if cluster.secure and state.password.exists():
         yield f"Log in to the pages and APIs as {OPERATOR}, with the password in {state.password}"
         yield f"Browsers trust the pages once you import {state.authorities}"
-
-
-def _versions(hosts: Sequence[HostStatus]) -> Iterator[str]:
-    """The versions of Mesos and ZooKeeper, or each version with its hosts, and the one that a rollback restores."""
-    releases = {host.host: (host.version, host.release) for host in hosts if host.version}
-    builds = Counter(version for version, _ in set(releases.values()))
-    versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
-    if versions:
-        yield f"Version of Mesos: {versions_text(versions)}"
-    servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
-    if serving := {name: it.version for name, it in servers.items() if isinstance(it, ZooKeeperMember) and it.version}:
-        yield f"Version of ZooKeeper: {versions_text(serving)}"
-    if upgraded := [host for host in hosts if host.former_version]:
-        # A host with ZooKeeper alone has no version of Mesos, before or after.
-        former = {host.host: host.former_version for host in upgraded if host.version}
-        changed = any(host.version not in ("", host.former_version) for host in upgraded)
-        since = f" from {versions_text(former)}" if changed else ""
-        yield f"Upgrade{since}: mesosctl upgrade --finalize keeps it, mesosctl rollback undoes it"
 
 
 def _description(found: Description, unasked: frozenset[str]) -> str:

@@ -18,6 +18,7 @@ from mesosctl.engine import status
 from mesosctl.engine import upgrade as engine
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.package_versions import Versions, look, wanted
+from mesosctl.engine.run import Run
 from mesosctl.engine.workflow import Step
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.model import Cluster, Host
@@ -75,6 +76,8 @@ def upgrade(
         for name in names:
             plan.hosts[name].notes.append(note)
     due = _due(plan)
+    if due and not plan.interrupted and any(host.former_version for host in before.found.values()):
+        engine.refuse_another(_look_back(session)[1], due)
     first = engine.canaries([host for host in session.limit.hosts if host.name in due], before.found)
     if not options.for_programs:
         _show(session.cluster, plan, steps, before, first, notes, diffs=diff)
@@ -93,6 +96,9 @@ def upgrade(
         return _give_back(session, report, before, first)
     if len(first) < len(session.limit.hosts):
         report = with_canaries(session.execute(steps, APPLY, action="upgrade"), report)
+    if exit_code(report) is ExitCode.OK:
+        with session.run("upgrade") as run:
+            engine.note_complete(run)
     code = session.finish(report)
     if not options.for_programs:
         again = f"run this again, or return to the former version: {ROLL_BACK}"
@@ -159,7 +165,9 @@ def _finalize(session: Session, *, yes: bool, dry_run: bool) -> ExitCode:
             summary.show(report, session.options)
         return ExitCode.OK
     if not session.options.for_programs:
-        click.echo(f"Keeps {versions_text(before.versions)}; a rollback is impossible then")
+        for line in versions.present(list(before.found.values())):
+            click.echo(line)
+        click.echo("These stay; a rollback is impossible afterwards.")
     report = apply(
         session,
         engine.finalize_steps(),
@@ -201,9 +209,7 @@ def _look(session: Session, chosen: Mapping[str, str] | None = None) -> Versions
                 packages = look(run, wanted(run, chosen))
             versions.refuse(packages, chosen)
         found = status.gather(run)
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, packages, run.report)
+    return _found(run, found, packages)
 
 
 def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
@@ -211,9 +217,13 @@ def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
     with session.run("rollback") as run:
         former = engine.former(run)
         found = status.gather(run)
+    return _found(run, found, {}), former
+
+
+def _found(run: Run, found: status.ClusterStatus, packages: Versions) -> VersionsFound:
     if run.report.interrupted:
         raise KeyboardInterrupt
-    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, {}, run.report), former
+    return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, packages, run.report)
 
 
 def _due(plan: Report) -> set[str]:
@@ -310,6 +320,11 @@ def _give_back(session: Session, report: Report, before: VersionsFound, first: S
     if not session.options.for_programs:
         if restored.failed:
             click.echo(f"\n{names} could not be restored. Next: {ROLL_BACK}")
+        elif ahead := sorted(former.releases.keys() - {host.name for host in first}):
+            click.echo(
+                f"\n{names} runs the former version again; {host_list(ahead, 60)} began to upgrade earlier. Next: "
+                f"{ROLL_BACK}, or fix the cause above and run mesosctl upgrade again"
+            )
         else:
             click.echo(
                 f"\n{names} runs the former version again; the other hosts kept it. Next: fix the cause above, and "

@@ -1,8 +1,9 @@
-"""The versions of an upgrade or a rollback: which one `--to` chooses, what speaks against it, and what people read."""
+"""The versions of Mesos and ZooKeeper: which one `--to` chooses, what speaks against it, and what people read."""
 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl import __version__
@@ -120,6 +121,28 @@ def notes(packages: Versions) -> dict[str, list[str]]:
         for note in told:
             found.setdefault(note, []).append(name)
     return found
+
+
+def present(hosts: Sequence[HostStatus]) -> Iterator[str]:
+    """The versions of Mesos and ZooKeeper, or each version with its hosts."""
+    releases = {host.host: (host.version, host.release) for host in hosts if host.version}
+    builds = Counter(version for version, _ in set(releases.values()))
+    versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
+    if versions:
+        yield f"Version of Mesos: {versions_text(versions)}"
+    servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
+    if serving := {name: it.version for name, it in servers.items() if isinstance(it, ZooKeeperMember) and it.version}:
+        yield f"Version of ZooKeeper: {versions_text(serving)}"
+
+
+def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
+    """A line about an upgrade that can be rolled back, if there is one."""
+    if upgraded := [host for host in hosts if host.former_version]:
+        # A host with ZooKeeper alone has no version of Mesos, before or after.
+        former = {host.host: host.former_version for host in upgraded if host.version}
+        changed = any(host.version not in ("", host.former_version) for host in upgraded)
+        since = f" from {versions_text(former)}" if changed else ""
+        yield f"Upgrade{since}: mesosctl upgrade --finalize keeps it, mesosctl rollback undoes it"
 
 
 def forward(cluster: Cluster, plan: Report, found: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:

@@ -183,6 +183,8 @@ class Former:
     """OS packages, with their former versions as those that are wanted."""
     obstacles: Sequence[str]
     """Why that version cannot return."""
+    complete: Collection[str] = ()
+    """The hosts whose upgrade has run to its end."""
 
 
 def former(run: Run) -> Former:
@@ -202,7 +204,27 @@ def former(run: Run) -> Former:
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
         packages=look(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
         obstacles=reasons,
+        complete=[name for name, answer in answers.items() if answer.all("complete")],
     )
+
+
+def note_complete(run: Run) -> None:
+    """Note on the hosts that their upgrade has run to its end. Whatever `upgrade` finds to change later is another."""
+    ask(run, "complete", lambda host: '[ ! -f "$S/former/paths" ] || : >"$S/former/complete"\n')
+
+
+def refuse_another(found: Former, due: Collection[str]) -> None:
+    """Raise RefusedError if the `due` hosts still keep the version before an earlier upgrade.
+
+    Hosts keep one former version. A first host that fails would return to that, not to the one that the others run.
+    """
+    if found.obstacles or any(name in due for name in found.complete):
+        raise RefusedError(
+            "the last upgrade is not finalized, so this one could not be undone; nothing was changed",
+            fix="keep the last one: mesosctl upgrade --finalize"
+            + ("" if found.obstacles else "; or undo it: mesosctl rollback")
+            + ". Then run this again",
+        )
 
 
 def refuse_rollback(found: Former) -> None:

@@ -187,6 +187,8 @@ def test_an_upgrade_is_rolled_back(cluster: Cluster) -> None:
         cluster.mesosctl("upgrade", "--to", __version__, "--yes", "--limit", "h4")
         assert "6days" in cluster.sh("h4", environment)
         assert "mesosctl rollback" in cluster.status_text()
+        cluster.edit(lambda document: document["mesos"]["agent"]["flags"].update(gc_delay="5days"))
+        assert "not finalized" in cluster.mesosctl("upgrade", "--yes", "--limit", "h4", expect=ExitCode.REFUSED).stderr
         cluster.mesosctl("rollback", "--yes")
         assert cluster.sh("h4", environment) == before
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)

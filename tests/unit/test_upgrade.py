@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.cli.services import _versions
+from mesosctl.cli import versions
 from mesosctl.cli.upgrade import with_canaries
-from mesosctl.engine.upgrade import canaries, meant_to_run, not_working, refuse_upgrade
+from mesosctl.engine.upgrade import Former, canaries, meant_to_run, not_working, refuse_another, refuse_upgrade
 from mesosctl.errors import RefusedError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
@@ -83,6 +83,15 @@ def test_an_upgrade_adds_no_services() -> None:
         refuse_upgrade(declared, {"h1": replace(facts, enabled=SERVICES - {"marathon"})})
 
 
+def test_an_upgrade_continues_but_another_one_has_to_wait() -> None:
+    kept = Former(releases={"h1": "0.1.0", "h2": "0.1.0"}, zookeepers={}, packages={}, obstacles=(), complete=["h1"])
+    refuse_another(kept, {"h2"})
+    with pytest.raises(RefusedError, match="mesosctl rollback"):
+        refuse_another(kept, {"h1", "h2"})
+    with pytest.raises(RefusedError, match=r"--finalize\. Then"):
+        refuse_another(replace(kept, obstacles=["other TLS settings"]), {"h2"})
+
+
 def test_the_summary_counts_the_changes_of_the_first_host() -> None:
     def report(**statuses: Status) -> Report:
         found = Report(run_id="r", cluster="c", action="upgrade", seconds=1)
@@ -100,4 +109,4 @@ def test_status_names_the_versions_of_zookeeper() -> None:
         HostStatus(host=name, standings={Role.ZOOKEEPER: ZooKeeperMember(mode="follower", version=version)})
         for name, version in (("h1", "3.8.0"), ("h2", "3.9.2"))
     ]
-    assert list(_versions(hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
+    assert list(versions.present(hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
