@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from mesosctl.errors import UsageError
+from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.state import ClusterState
 from mesosctl.transport.http import Login
 
 
@@ -36,6 +37,16 @@ def url(cluster: Cluster, host: Host, role: Role) -> str:
 def authorities(cluster: Cluster | None) -> str:
     """The certificates by which the cluster's servers are verified, as PEM; "" for the system's."""
     return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+
+
+def require_secrets(cluster: Cluster) -> None:
+    """Raise MesosctlError if the cluster is secured, and this machine has nothing to verify its servers with."""
+    if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
+        raise MesosctlError(
+            f"this machine does not have the certificates and passwords of {cluster.name}",
+            fix="take them from the machine that secured it: mesosctl state export FILE there, state import FILE here. "
+            "In a new cluster, mesosctl bootstrap makes them",
+        )
 
 
 def login(cluster: Cluster, role: Role = Role.MARATHON) -> Login | None:

@@ -133,6 +133,8 @@ class Site:
         from mesosctl.apps import endpoints
         from mesosctl.transport.http import HttpServer
 
+        if self.cluster and not self._ca_file:
+            endpoints.require_secrets(self.cluster)
         dial = self._forwarder.dial if self._forwarder else None
         authorities = endpoints.authorities(self.cluster)
         return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial)

@@ -77,6 +77,7 @@ def diagnose(
         *_problems(status, _hosts(lost), _hosts(cause for cause in checks if cause.id == "ports")),
         *declared,
         *_installed(certificates or {}, _hosts(declared), now),
+        *_missing_secrets(cluster, certificates or {}),
         *_paths(cluster, facts),
     ]
     found += _services(status, _hosts(found))
@@ -166,6 +167,14 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
     for host in cluster.hosts if tls else ():
         if tls and host.certificate:
             yield from _certificate(host.certificate, host.name, f"replace {tls.certificate}, then {BOOTSTRAP}", now)
+
+
+def _missing_secrets(cluster: Cluster, certificates: Mapping[str, str]) -> Iterator[Cause]:
+    """Another control machine has secured the cluster."""
+    path = ClusterState(cluster.state_dir).secrets
+    if cluster.secure and certificates and not path.exists():
+        fix = "`mesosctl state export FILE` on the machine that has them, `mesosctl state import FILE` here"
+        yield Cause("secrets", "this machine lacks the cluster's passwords", (), f"{path} is missing", fix)
 
 
 def _renewal(cluster: Cluster, expired: set[str]) -> str:

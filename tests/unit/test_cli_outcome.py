@@ -160,6 +160,12 @@ def test_drains_are_audited(action, error, code, result, document, master):
     assert bool(record["changes"]) == (action == "drain" or not error)
 
 
+@pytest.mark.parametrize("line", ["app list", "drain a1 -n"])
+def test_a_control_machine_without_the_passwords_is_told_where_they_are(line, cli, writes):
+    Path("inventory.yaml").write_text(INVENTORY + "secure: true\n")
+    assert "state import FILE" in cli(line, 1).err
+
+
 def test_export_and_import(document):
     assert document("state export file -n", 2)["bytes"] is None
     assert document(f"state export file {PHRASE}")["bytes"] == Path("file").stat().st_size
