@@ -20,7 +20,6 @@ import urllib.request
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import asdict, dataclass
-from functools import partial
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError, RefusedError
@@ -54,20 +53,26 @@ class DevCluster:
         return Path(self.folder) / f"{program}.log"
 
     def alive(self, program: str) -> bool:
-        return _started(self.processes[program]) == self.started[program]
+        started = self.started.get(program)
+        return bool(started) and _started(self.processes[program]) == started
 
     def ended(self) -> str:
         """The first program that is not running any more, or ""."""
         return next((program for program in self.processes if not self.alive(program)), "")
 
 
-def running() -> DevCluster | None:
-    """The cluster that runs on this machine for this user."""
+def recorded() -> DevCluster | None:
+    """The cluster that this user has started and not stopped. Its programs may have crashed, and its tasks run on."""
     try:
-        found = DevCluster(**json.loads(_file().read_text(encoding="utf-8")))
+        return DevCluster(**json.loads(_file().read_text(encoding="utf-8")))
     except (OSError, ValueError, TypeError):
         return None
-    return found if any(found.alive(program) for program in found.processes) else None
+
+
+def running() -> DevCluster | None:
+    """The cluster that runs on this machine for this user."""
+    found = recorded()
+    return found if found and any(found.alive(program) for program in found.processes) else None
 
 
 def refuse_second() -> None:
@@ -82,6 +87,8 @@ def start(*, keep: bool) -> DevCluster:
     Raises RefusedError if one is running already, and MesosctlError if a program does not start.
     """
     refuse_second()
+    if crashed := recorded():
+        stop(crashed)
     home = _file().parent
     home.mkdir(parents=True, exist_ok=True, mode=0o700)
     folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))
@@ -99,9 +106,11 @@ def start(*, keep: bool) -> DevCluster:
         temporary.write_text(json.dumps(asdict(cluster)), encoding="utf-8")
         temporary.replace(_file())
         _wait_until_ready(cluster)
-    except BaseException:
+    except BaseException as error:
         for process in made.values():
             _signal(process, signal.SIGTERM)
+        if isinstance(error, KeyboardInterrupt):  # after an error the logs stay, until the next start
+            stop(DevCluster(made, {name: _started(pid) for name, pid in made.items()}, urls, str(folder), keep, docker))
         raise
     return cluster
 
@@ -109,19 +118,36 @@ def start(*, keep: bool) -> DevCluster:
 def stop(cluster: DevCluster) -> None:
     """End the apps and the programs, and delete the state unless it is kept."""
     # Marathon first: it would replace the tasks that end. The agent ends them on SIGUSR1; on SIGTERM they keep running.
-    for program, number in (("marathon", signal.SIGTERM), ("agent", signal.SIGUSR1), ("master", signal.SIGTERM)):
-        if not cluster.alive(program):
-            continue
-        _signal(cluster.processes[program], number)
-        if not _until(partial(_has_ended, cluster, program), END_SECONDS):
-            _signal(cluster.processes[program], signal.SIGKILL)
+    _end(cluster, "marathon", signal.SIGTERM)
+    if not _end(cluster, "agent", signal.SIGUSR1):
+        _end_tasks(cluster)
+    _end(cluster, "master", signal.SIGTERM)
     _file().unlink(missing_ok=True)
     if not cluster.keep:
         shutil.rmtree(cluster.folder, ignore_errors=True)
 
 
-def _has_ended(cluster: DevCluster, program: str) -> bool:
-    return not cluster.alive(program)
+def _end(cluster: DevCluster, program: str, number: int) -> bool:
+    """Let a program exit. Returns False if it had crashed, or had to be killed."""
+    if not cluster.alive(program):
+        return False
+    _signal(cluster.processes[program], number)
+    if _until(lambda: not cluster.alive(program), END_SECONDS):
+        return True
+    _signal(cluster.processes[program], signal.SIGKILL)
+    _until(lambda: not cluster.alive(program), END_SECONDS)
+    return False
+
+
+def _end_tasks(cluster: DevCluster) -> None:
+    """Tasks outlive an agent that crashed. Another one finds them by its checkpoints, kills them and exits."""
+    folder = Path(cluster.folder)
+    if not (folder / "agent" / "meta").exists():
+        return
+    ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
+    process = _spawn("agent", [*_arguments(folder, ports, docker=cluster.docker)["agent"], "--recover=cleanup"], folder)
+    if not _until(lambda: not _started(process), END_SECONDS):
+        _signal(process, signal.SIGKILL)
 
 
 def last_lines(cluster: DevCluster, program: str, count: int = 10) -> str:

@@ -55,7 +55,7 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
 @click.pass_context
 def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
-    found = cluster.running()
+    found = cluster.recorded()
     if not found:
         click.echo("no cluster is running")
         return ExitCode.OK

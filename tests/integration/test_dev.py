@@ -19,7 +19,7 @@ from mesosctl.errors import RefusedError
 def own_state(tmp_path, monkeypatch):
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
     yield
-    if cluster := dev.running():
+    if cluster := dev.recorded():
         dev.stop(cluster)
 
 
@@ -46,7 +46,7 @@ def process_of(marker):
 
 
 def is_alive(process):
-    return Path(f"/proc/{process}").exists()
+    return bool(dev._started(process))
 
 
 def test_an_app_runs_until_the_cluster_is_stopped(tmp_path):
@@ -61,6 +61,33 @@ def test_an_app_runs_until_the_cluster_is_stopped(tmp_path):
     assert not any(cluster.alive(program) for program in cluster.processes)
     assert dev.running() is None
     assert not Path(cluster.folder).exists()
+
+
+@pytest.mark.parametrize("crashed", [["agent"], ["agent", "master", "marathon"]])
+def test_tasks_end_although_their_agent_has_crashed(tmp_path, crashed):
+    cluster = dev.start(keep=False)
+    process = run_app(cluster, tmp_path / "marker")
+    for program in crashed:
+        os.kill(cluster.processes[program], signal.SIGKILL)
+        os.waitpid(cluster.processes[program], 0)
+    assert is_alive(process)
+    subprocess.run([sys.executable, "-m", "mesosctl", "dev", "stop"], check=True)
+    assert not is_alive(process)
+    assert not list((tmp_path / "dev").iterdir())
+
+
+def test_ctrl_c_during_the_start_leaves_nothing(tmp_path, monkeypatch):
+    begun = []
+
+    def interrupt(cluster):
+        begun.append(cluster)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(dev, "_wait_until_ready", interrupt)
+    with pytest.raises(KeyboardInterrupt):
+        dev.start(keep=False)
+    assert not any(map(begun[0].alive, begun[0].processes))
+    assert not list((tmp_path / "dev").iterdir())
 
 
 def test_kept_apps_run_again(tmp_path):
