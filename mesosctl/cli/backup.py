@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -17,7 +16,6 @@ from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.refusal import some
 from mesosctl.text import plural
-from mesosctl.transport import TransportError
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
@@ -39,9 +37,6 @@ NOT_STOPPED = (
     "mesosctl start-cluster. Remove a host that is gone for good from the inventory first."
 )
 UNFINISHED = "The restore is not finished, and Marathon stays stopped until it is. Run the same command again."
-APPS_SECONDS = 600
-"""How long the apps may take to run again."""
-SETTLED_SECONDS = 5
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
@@ -221,7 +216,7 @@ def _wait(session: Session, wanted: Mapping[str, int]) -> None:
     """Wait until the apps have as many running tasks as `wanted`, which are those at the time of the backup."""
     from mesosctl.apps import endpoints
     from mesosctl.apps.client import MarathonClient
-    from mesosctl.apps.errors import Unavailable
+    from mesosctl.apps.restored import await_tasks
     from mesosctl.transport.http import HttpServer
     from mesosctl.transport.ssh import Forwarder
 
@@ -232,25 +227,8 @@ def _wait(session: Session, wanted: Mapping[str, int]) -> None:
         HttpServer(url, login=login, authorities=authorities, dial=forwarder.dial) for url in endpoints.urls(cluster)
     ]
     marathon = MarathonClient(servers)
-    total = sum(wanted.values())
-    end = time.monotonic() + APPS_SECONDS
-    complete = 0.0  # when all tasks first ran: a Marathon that has just started has not asked the master yet
-    told = -1
     try:
-        while not complete or time.monotonic() - complete < SETTLED_SECONDS:
-            with suppress(TransportError, Unavailable):
-                found = {str(app["id"]): int(app.get("tasksRunning") or 0) for app in marathon.apps(embed=("counts",))}
-                runs = sum(min(count, found.get(id, 0)) for id, count in wanted.items())
-                complete = (complete or time.monotonic()) if runs == total else 0.0
-                if runs != told:
-                    click.echo(f"{runs} of {total} tasks run")
-                    told = runs
-            if time.monotonic() > end:
-                raise MesosctlError(
-                    f"everything is restored, but only {max(told, 0)} of {total} tasks run",
-                    fix="mesosctl app list shows which apps wait, and mesosctl doctor whether the cluster is healthy",
-                )
-            time.sleep(1)
+        await_tasks(marathon, wanted, click.echo)
     finally:
         forwarder.close()
 
