@@ -43,7 +43,7 @@ def inventory_only_option(function: Function) -> Function:
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
         named = click.get_current_context().meta.get(_META)
-        return function(*args, inventory=find_inventory(named), **kwargs)
+        return function(*args, inventory=_found(named), **kwargs)
 
     option = click.option(
         "-i",
@@ -56,6 +56,18 @@ def inventory_only_option(function: Function) -> Function:
         help="Inventory file. Default: $MESOSCTL_INVENTORY or ./inventory.yaml.",
     )
     return option(inject)  # type: ignore[return-value]
+
+
+def _found(named: str | None) -> Path:
+    try:
+        return find_inventory(named)
+    except UsageError as error:
+        from mesosctl import dev
+
+        if cluster := dev.running():
+            hint = f"the cluster of `mesosctl dev` needs none: see mesosctl app list, or {cluster.urls['marathon']}"
+            raise UsageError(error.what, fix=f"{error.fix}\n  {hint}") from None
+        raise
 
 
 def _remember(ctx: click.Context, param: click.Parameter, value: str | None) -> None:

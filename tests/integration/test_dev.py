@@ -102,12 +102,14 @@ def test_kept_apps_run_again(tmp_path):
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
-def test_a_signal_ends_it(number):
+def test_a_signal_ends_it(number, tmp_path):
     command = subprocess.Popen(
         [sys.executable, "-m", "mesosctl", "dev"], stdout=subprocess.PIPE, text=True, env=os.environ
     )
     assert "The cluster is running" in command.stdout.readline()
     cluster = dev.running()
+    status = subprocess.run([sys.executable, "-m", "mesosctl", "status"], capture_output=True, text=True, cwd=tmp_path)
+    assert cluster.urls["marathon"] in status.stderr
     command.send_signal(number)
     assert command.wait(timeout=60) == 0
     assert not any(cluster.alive(program) for program in cluster.processes)
