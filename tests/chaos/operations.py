@@ -59,7 +59,7 @@ class Row:
     moves: bool = False
     """Whether it may move tasks to other agents."""
     before: Callable[[Cluster], object] = lambda cluster: None
-    """Prepares the inventory."""
+    """Prepares the inventory or the hosts."""
     note: str = ""
     """Tells rows with the same command apart."""
 
@@ -78,7 +78,7 @@ def roles_of(**changes: str) -> Callable[[Cluster], None]:
 
 
 def rows(cluster: Cluster, passphrase: Path, saved: Path) -> list[Row]:
-    spare = f"{SPARE}={cluster.lab.host(SPARE).address}"
+    spare, former = (f"{name}={cluster.lab.host(name).address}" for name in (SPARE, "h6"))
     return [
         Row(("upgrade", "--yes")),
         Row(("rollback", "--yes")),
@@ -95,6 +95,7 @@ def rows(cluster: Cluster, passphrase: Path, saved: Path) -> list[Row]:
         Row(("bootstrap", "--yes"), before=roles_of(h2=FULL, h3=FULL), note="1 to 3"),
         Row(("replace", "h6", spare, "--yes"), moves=True),
         Row(("remove", SPARE, "--yes"), moves=True),
+        Row(("replace", "h1", former, "--force", "--yes"), before=lambda cluster: cluster.lab.stop("h1")),
         *(
             Row((*command.split(), str(saved), "--passphrase", f"file:{passphrase}", "--yes"))
             for command in ("backup", "restore", "state export", "state import")
@@ -190,6 +191,8 @@ def set_up(cluster: Cluster, revision: str | None) -> None:
 def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> int:
     cluster = cluster_on(made, ROLES, folder / "inventory.yaml")
     cluster.edit(lambda document: document["hosts"].pop(SPARE))
+    # Without it Marathon lists a task as running until it has exited, and a load balancer keeps asking it.
+    cluster.edit(lambda document: document.update(marathon={"flags": {"enable_features": "task_killing"}}))
     passphrase = folder / "passphrase"
     passphrase.write_text("correct horse battery\n")
     passphrase.chmod(0o600)
