@@ -77,7 +77,8 @@ def roles_of(**changes: str) -> Callable[[Cluster], None]:
     return lambda cluster: cluster.edit(change)
 
 
-def rows(cluster: Cluster, passphrase: Path, saved: Path) -> list[Row]:
+def rows(cluster: Cluster, passphrase: Path, saved: Path, busy: str) -> list[Row]:
+    """`busy` is an agent with tasks."""
     spare, former = (f"{name}={cluster.lab.host(name).address}" for name in (SPARE, "h6"))
     return [
         Row(("upgrade", "--yes")),
@@ -85,8 +86,8 @@ def rows(cluster: Cluster, passphrase: Path, saved: Path) -> list[Row]:
         Row(("upgrade", "--yes")),
         Row(("upgrade", "--finalize", "--yes")),
         *(Row(("restart", service, "--yes")) for service in ("zookeeper", "mesos-master", "mesos-agent", "marathon")),
-        Row(("drain", "h5", "--yes"), moves=True),
-        Row(("undrain", "h5")),
+        Row(("drain", busy, "--yes"), moves=True),
+        Row(("undrain", busy)),
         Row(("secure", "--yes")),
         Row(("secure", "--rotate", "--yes")),
         Row(("bootstrap", "--yes"), before=roles_of(h4=f"agent {FULL}", h5=f"agent {FULL}"), note="3 to 5"),
@@ -204,7 +205,8 @@ def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> i
     try:
         until("all instances run", lambda: len(watch.tasks) == INSTANCES)
         time.sleep(10)  # their health is known then
-        for row in rows(cluster, passphrase, folder / "saved"):
+        busy = max(("h4", "h5"), key=[task["host"] for task in watch.tasks.values()].count)
+        for row in rows(cluster, passphrase, folder / "saved", busy):
             if only and row.command[0] not in only:
                 continue
             try:
