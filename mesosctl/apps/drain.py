@@ -12,6 +12,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from functools import partial
+from pathlib import Path
 
 from mesosctl.apps import drain_plan, workloads
 from mesosctl.apps.client import MarathonClient
@@ -21,8 +22,8 @@ from mesosctl.apps.master import Agent, Master
 from mesosctl.apps.state import waiting
 from mesosctl.apps.wait import EVERY, DeploymentError
 from mesosctl.apps.workloads import Workload
-from mesosctl.errors import MesosctlError
-from mesosctl.model import Host
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.transport import TransportError
@@ -37,15 +38,15 @@ class Drain:
     """
 
     def __init__(
-        self, master: Master, marathon: MarathonClient | None, state: ClusterState, host: Host, timeout: float
+        self, master: Master, marathon: MarathonClient | None, cluster: Cluster, host: Host, timeout: float
     ) -> None:
         self._master = master
         self._marathon = marathon
-        self._state = state
+        self._cluster = cluster
+        self._state = ClusterState(cluster.state_dir)
         self._host = host
         self._timeout = timeout
-        self._notes = state.folder / f"drain-{host.name}.json"
-        """For each app that is scaled up: its own number of instances, and the raised one."""
+        self._notes = self._state.drain(host.name)
         self._again = f"run this again, or give up: mesosctl undrain {host.name}"
 
     @property
@@ -61,6 +62,7 @@ class Drain:
 
         Raises MesosctlError if it cannot go on. The apps then keep running.
         """
+        self._refuse_second(agreed)
         self._wait_for_deployments(agreed.agent, tell)
         if not self._master.agent(self._host).deactivated:
             self._master.deactivate(agreed.agent)
@@ -82,7 +84,7 @@ class Drain:
         if self._marathon and self.is_unfinished:
             with self._unlocked():
                 self._scale_back(self._marathon)
-        if (agent := self._master.agent(self._host)).deactivated:
+        if (agent := self._master.find(self._host)) and agent.deactivated:
             self._master.reactivate(agent)
 
     def _read(self) -> Workloads:
@@ -95,6 +97,16 @@ class Drain:
         own = self._marathon.info().get("frameworkId") if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
         return Plan(agent, drain_plan.moves(agent, agents, found, self._raised(found)), others)
+
+    def _refuse_second(self, plan: Plan) -> None:
+        """A second drain would take the raised number of an app's instances for its own."""
+        for other in self._cluster.hosts:
+            shared = _noted(self._state.drain(other.name)).keys() & {move.app for move in plan.moves}
+            if shared and other.name != self._host.name:
+                raise RefusedError(
+                    f"the drain of {other.name} has not finished moving {', '.join(sorted(shared))}",
+                    fix=f"wait for it, run it again, or give it up: mesosctl undrain {other.name}. Then run this again",
+                )
 
     def _wait_for_deployments(self, agent: Agent, tell: Callable[[str], None]) -> None:
         """Scaling an app would cancel its deployment, and that may still need this agent."""
@@ -115,6 +127,7 @@ class Drain:
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
         notes = {id: (instances, max(found[id].instances, targets.get(id, 0))) for id, instances in own.items()}
         with state_folder(self._state):
+            self._refuse_second(plan)  # two drains may have begun at the same moment
             write_private(self._notes, json.dumps(notes))
         for id, instances in targets.items():
             if found[id].instances != instances:
@@ -133,7 +146,7 @@ class Drain:
                 f"{move.app} has no replacement after {self._timeout:g} s: {why}",
                 fix=f"make room on other agents or repair the app, then {self._again}",
             )
-        left = found[move.app].on(agent) if move.app in found else []
+        left = found[move.app].on(agent) if move.app in self._raised(found) else []
         if old := [replica.id for replica in left if replica.id in move.replaced]:
             workloads.retire(marathon, found[move.app], old)
 
@@ -156,16 +169,8 @@ class Drain:
 
     def _raised(self, found: Workloads) -> dict[str, int]:
         """The own numbers of instances of apps that a drain has scaled up, unless somebody has scaled them since."""
-        notes = {}
-        with suppress(OSError, ValueError):
-            notes = json.loads(self._notes.read_text(encoding="utf-8"))
-        raised = {}
-        for id in notes.keys() & found.keys():
-            # Earlier versions noted only the first number.
-            own, most = notes[id] if isinstance(notes[id], list) else (notes[id], 2 * notes[id])
-            if own < found[id].instances <= most:
-                raised[id] = own
-        return raised
+        notes = _noted(self._notes).items()
+        return {id: own for id, (own, most) in notes if id in found and own < found[id].instances <= most}
 
     def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
         """The apps and pods as soon as something holds for them, or None after the timeout."""
@@ -185,6 +190,16 @@ class Drain:
         except Locked as error:
             fix = f"wait for that deployment, then {self._again}"
             raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
+
+
+def _noted(path: Path) -> dict[str, tuple[int, int]]:
+    """For each app that a drain has scaled up: its own number of instances, and the raised one."""
+    try:
+        notes = json.loads(path.read_text(encoding="utf-8"))
+    except (OSError, ValueError):
+        return {}
+    # Notes with only the first number are valid too. A drain at most doubles it.
+    return {id: (note[0], note[1]) if isinstance(note, list) else (note, 2 * note) for id, note in notes.items()}
 
 
 def _is_replaced(agent: Agent, move: Move, found: Workloads) -> bool:

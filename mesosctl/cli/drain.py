@@ -15,7 +15,6 @@ from mesosctl.cli.common import agree, dry_run_option, resumable, yes_option
 from mesosctl.engine import audit
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.state import ClusterState
 
 TIMEOUT = 600.0
 timeout_option = click.option(
@@ -68,7 +67,7 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, site: Site) -> Ex
 
 def drain_of(site: Site, cluster: Cluster, host: Host, timeout: float = TIMEOUT) -> Drain:
     marathon = site.marathon if cluster.with_role(Role.MARATHON) else None
-    return Drain(site.master(), marathon, ClusterState(cluster.state_dir), host, timeout)
+    return Drain(site.master(), marathon, cluster, host, timeout)
 
 
 @click.command(short_help="Let a drained agent run tasks again.")
@@ -81,7 +80,7 @@ def undrain(host: str, dry_run: bool, site: Site) -> ExitCode:
     cluster, machine = _agent_host(site, host)
     with _audited(cluster, "undrain", host, dry_run) as changed:
         work = drain_of(site, cluster, machine)
-        drained = site.master().agent(machine).deactivated or work.is_unfinished
+        drained = work.is_unfinished or site.master().agent(machine).deactivated
         outcome.note(was_drained=drained)
         if dry_run:
             click.echo(f"{host} would get tasks again" if drained else f"{host} is not drained")

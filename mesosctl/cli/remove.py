@@ -159,6 +159,8 @@ class Departure:
         else:
             if self._moves:
                 drain_of(self._site, self._before, self._host, timeout).run(self._moves, click.echo)
+            else:
+                _give_up_drain(self._site, self._host)
             self._leave_ensemble()
             self._undo()
         write_inventory(self._before, self._host.name, self._inventory)
@@ -268,3 +270,10 @@ def mark_gone(site: Site, host: Host) -> None:
     if host.has(Role.AGENT):
         known = site.master().mark_gone(host)
         click.echo(f"{host.name}: {'its tasks are replaced' if known else 'no master knows its agent'}")
+        _give_up_drain(site, host)
+
+
+def _give_up_drain(site: Site, host: Host) -> None:
+    """Scale back the apps of a drain that the host did not live to finish."""
+    if site.cluster and (drain := drain_of(site, site.cluster, host)).is_unfinished:
+        drain.undo()

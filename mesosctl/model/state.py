@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 from dataclasses import dataclass
 from pathlib import Path
-from urllib.parse import quote
 
 
 def state_home() -> Path:
@@ -80,9 +79,13 @@ class ClusterState:
         """The audit log: one JSON object a line."""
         return self.folder / "audit.jsonl"
 
+    def drain(self, host: str) -> Path:
+        """The apps that the drain of this host has scaled up, as JSON, until they are scaled back."""
+        return self.folder / f"drain-{host}.json"
+
     def leaving(self, host: str) -> Path:
         """Exists from the moment `remove` or `replace` edits the inventory until that host has left."""
-        return self.folder / f".leaving-{quote(host, safe='')}"
+        return self.folder / f".leaving-{host}"
 
     @property
     def lock(self) -> Path:

@@ -140,6 +140,13 @@ def test_an_interrupted_departure_is_continued_by_the_same_command(line, option,
         assert inventory.read_text() == wanted
 
 
+def test_the_unfinished_drain_of_a_lost_host_is_given_up(cli, master, monkeypatch):
+    monkeypatch.setattr(Drain, "is_unfinished", True)
+    monkeypatch.setattr(Drain, "undo", undo := Mock())
+    cli("remove a1 --force -y")
+    undo.assert_called_once_with()
+
+
 def test_a_host_of_the_cluster_replaces_no_other(cli, master):
     address = yaml.safe_load(INVENTORY)["hosts"]["m1"]["address"]
     assert "has m1 or its address already" in cli(f"replace a1 m1={address} -y", 64).err

@@ -10,13 +10,17 @@ from mesosctl.apps import drain_plan, workloads
 from mesosctl.apps import master as masters
 from mesosctl.apps.drain import Drain
 from mesosctl.apps.master import Agent, Master
-from mesosctl.errors import MesosctlError
-from mesosctl.model import Host
-from mesosctl.model.state import ClusterState
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster, Host
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 
 H3 = Host(name="h3", address="10.0.0.3", roles=frozenset())
+
+
+def cluster(folder):
+    hosts = (H3, Host(name="h4", address="10.0.0.4", roles=frozenset()))
+    return Cluster(name="c", hosts=hosts, path=folder / "inventory.yaml", state_dir=folder)
 
 
 def agent(name, rack="a", **more):
@@ -130,7 +134,7 @@ def test_undrain_scales_back_unless_somebody_has_scaled_the_app_since(note, now,
     (tmp_path / "drain-h3.json").write_text(f'{{"/web": {note}, "/gone": {note}}}')
     calls, client = [], marathon(app("h2", instances=now))
     client.update = lambda id, fields, force: calls.append(fields["instances"])
-    drain = Drain(SimpleNamespace(agent=lambda host: AGENT), client, ClusterState(tmp_path), H3, 5)
+    drain = Drain(SimpleNamespace(find=lambda host: None), client, cluster(tmp_path), H3, 5)
     drain.undo()
     assert calls == scaled
     assert not drain.is_unfinished
@@ -141,7 +145,7 @@ def test_the_successor_of_a_host_takes_its_tasks(tmp_path):
     master = SimpleNamespace(agent=lambda host: alone, agents=lambda: [alone], frameworks=lambda agent: {})
     client = marathon(app("h1", "rack IS a", cpus=2))
     client.info = dict
-    drain = Drain(master, client, ClusterState(tmp_path), H3, 5)
+    drain = Drain(master, client, cluster(tmp_path), H3, 5)
     assert drain.plan().losers == {"/web"}
     [move] = drain.plan(successor="h9").moves
     assert (move.killed, move.waits) == (0, "")
@@ -149,12 +153,20 @@ def test_the_successor_of_a_host_takes_its_tasks(tmp_path):
 
 def test_nothing_is_killed_that_the_operator_has_not_seen(tmp_path):
     master = Mock(**{"agent.return_value": AGENT, "agents.return_value": [AGENT], "frameworks.return_value": {}})
-    drain = Drain(master, None, ClusterState(tmp_path), H3, 5)
+    drain = Drain(master, None, cluster(tmp_path), H3, 5)
     agreed = drain.plan()
     master.frameworks.return_value = {"F1": "spark"}
     with pytest.raises(MesosctlError, match="spark would be killed too"):
         drain.run(agreed, print)
     master.drain.assert_not_called()
+
+
+def test_two_drains_do_not_move_the_same_app(tmp_path):
+    (tmp_path / "drain-h4.json").write_text('{"/web": [2, 3]}')
+    master = Mock()
+    with pytest.raises(RefusedError, match="undrain h4"):
+        Drain(master, None, cluster(tmp_path), H3, 5).run(drain_plan.Plan(AGENT, moves(app("h1 h2")), ()), print)
+    assert not master.mock_calls
 
 
 def test_calls_follow_the_leader(monkeypatch):
