@@ -18,12 +18,13 @@ import time
 import urllib.error
 import urllib.request
 from collections.abc import Callable, Mapping
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.model.state import state_home
+from mesosctl.model.state import ClusterState, state_home
+from mesosctl.private_files import state_folder
 
 READY_SECONDS = 60.0
 END_SECONDS = 30.0
@@ -117,14 +118,25 @@ def start(*, keep: bool) -> DevCluster:
 
 def stop(cluster: DevCluster) -> None:
     """End the apps and the programs, and delete the state unless it is kept."""
-    # Marathon first: it would replace the tasks that end. The agent ends them on SIGUSR1; on SIGTERM they keep running.
-    _end(cluster, "marathon", signal.SIGTERM)
-    if not _end(cluster, "agent", signal.SIGUSR1):
-        _end_tasks(cluster)
-    _end(cluster, "master", signal.SIGTERM)
-    _file().unlink(missing_ok=True)
-    if not cluster.keep:
-        shutil.rmtree(cluster.folder, ignore_errors=True)
+    with _locked():
+        # Marathon first: it would replace the tasks. The agent ends them on SIGUSR1; on SIGTERM they keep running.
+        _end(cluster, "marathon", signal.SIGTERM)
+        if not _end(cluster, "agent", signal.SIGUSR1):
+            _end_tasks(cluster)
+        _end(cluster, "master", signal.SIGTERM)
+        _file().unlink(missing_ok=True)
+        if not cluster.keep:
+            shutil.rmtree(cluster.folder, ignore_errors=True)
+
+
+def was_stopped(cluster: DevCluster) -> bool:
+    """Whether another command has stopped the cluster. Waits for one that is doing so."""
+    with _locked():
+        return recorded() != cluster
+
+
+def _locked() -> AbstractContextManager[None]:
+    return state_folder(ClusterState(_file().parent))
 
 
 def _end(cluster: DevCluster, program: str, number: int) -> bool:

@@ -43,8 +43,8 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
         click.echo("\nStopping …")
         cluster.stop(made)
         return ExitCode.OK
-    if not cluster.running():
-        return ExitCode.OK  # somebody else has stopped it
+    if cluster.was_stopped(made):
+        return ExitCode.OK
     said = cluster.last_lines(made, ended)
     cluster.stop(made)
     raise MesosctlError(f"{ended} has exited, so the cluster was stopped:\n{said}")

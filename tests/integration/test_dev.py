@@ -113,3 +113,15 @@ def test_a_signal_ends_it(number, tmp_path):
     command.send_signal(number)
     assert command.wait(timeout=60) == 0
     assert not any(cluster.alive(program) for program in cluster.processes)
+
+
+def test_dev_stop_in_another_terminal_is_no_failure(tmp_path):
+    command = subprocess.Popen([sys.executable, "-m", "mesosctl", "dev"], stdout=subprocess.PIPE, text=True)
+    assert "The cluster is running" in command.stdout.readline()
+    cluster, marker = dev.running(), tmp_path / "marker"
+    slow = f"trap '' TERM; echo $$ > {marker}; sleep 1000"  # so that the first terminal sees the stop in progress
+    call(f"{cluster.urls['marathon']}/v2/apps", {"id": "/slow", "cmd": slow, "cpus": 0.1, "mem": 32})
+    process_of(marker)
+    dev.stop(cluster)
+    assert command.wait(timeout=60) == 0
+    assert not list((tmp_path / "dev").iterdir())
