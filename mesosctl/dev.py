@@ -152,7 +152,7 @@ def _end(cluster: DevCluster, program: str, number: int) -> bool:
 
 
 def _end_tasks(cluster: DevCluster) -> None:
-    """Tasks outlive an agent that crashed. Another one finds them by its checkpoints, kills them and exits."""
+    """Kill the tasks of an agent that crashed. A new agent finds them in the checkpoints, kills them and exits."""
     folder = Path(cluster.folder)
     if not (folder / "agent" / "meta").exists():
         return

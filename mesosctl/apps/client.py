@@ -103,8 +103,7 @@ class MarathonClient:
 
     def kill(self, tasks: Sequence[str], *, scale: bool = False, force: bool = False) -> None:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
-        query = {"scale": str(scale).lower(), "force": str(force).lower()}
-        self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, query)
+        self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, _query({"scale": scale, "force": force}))
 
     def update_pod(self, definition: Json, *, force: bool = False) -> Deployment:
         return self._change("PUT", f"/v2/pods{_path(definition['id'])}", definition, {"force": force})
@@ -125,7 +124,7 @@ class MarathonClient:
             server.close()
 
     def _change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
-        answer = self._ask(method, path, body, {name: str(value).lower() for name, value in flags.items()})
+        answer = self._ask(method, path, body, _query(flags))
         found = self._json(answer)
         if not isinstance(found, dict):
             raise MarathonError(f"answered {method} {path} with something other than an object", where=self.url)
@@ -183,6 +182,10 @@ class MarathonClient:
 def absolute(id: str) -> str:
     """An app's id with its leading slash."""
     return "/" + id.strip("/")
+
+
+def _query(flags: Mapping[str, bool]) -> dict[str, str]:
+    return {name: str(value).lower() for name, value in flags.items()}
 
 
 def _path(id: str) -> str:

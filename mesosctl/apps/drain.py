@@ -46,35 +46,33 @@ class Drain:
         self._state = ClusterState(cluster.state_dir)
         self._host = host
         self._timeout = timeout
-        self._notes = self._state.drain(host.name)
+        self._counts_file = self._state.drain(host.name)
         self._again = f"run this again, or give up: mesosctl undrain {host.name}"
 
     @property
     def is_unfinished(self) -> bool:
-        return self._notes.exists()
+        return self._counts_file.exists()
 
     def plan(self, successor: str = "") -> Plan:
         """What a drain would do now, or once a host named `successor` has joined with the same settings."""
         return self._plan(self._read(), successor)
 
-    def run(self, agreed: Plan, tell: Callable[[str], None]) -> None:
-        """Return once the agent has no tasks. Kills nothing without a replacement but what `agreed` lists.
+    def run(self, confirmed: Plan, tell: Callable[[str], None]) -> None:
+        """Return once the agent has no tasks. Kills nothing without a replacement but what `confirmed` lists.
 
         Raises MesosctlError if it cannot go on. The apps then keep running.
         """
-        self._refuse_second(agreed)
-        self._wait_for_deployments(agreed.agent, tell)
+        self._refuse_concurrent(confirmed)
+        self._wait_for_deployments(confirmed.agent, tell)
         if not self._master.agent(self._host).deactivated:
-            self._master.deactivate(agreed.agent)
+            self._master.deactivate(confirmed.agent)
         tell(f"{self._host.name} gets no new tasks")
         # Tasks may have come and gone while the operator was reading the plan.
         found = self._read()
         plan = self._plan(found)
-        if more := sorted(plan.losers - agreed.losers):
-            what = f"by now, tasks of {', '.join(more)} would be killed too; none was killed"
-            raise MesosctlError(what, where=self._host.name, fix=f"to see the new plan, {self._again}")
+        plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._again}")
         if self._marathon:
-            with self._unlocked():
+            with self._explaining_locks():
                 self._move(self._marathon, plan, found, tell)
         if plan.agent.state != "DRAINED":
             self._finish(plan.agent)
@@ -82,7 +80,7 @@ class Drain:
     def undo(self) -> None:
         """Let the agent get tasks again, and scale back what an interrupted drain has left with more instances."""
         if self._marathon and self.is_unfinished:
-            with self._unlocked():
+            with self._explaining_locks():
                 self._scale_back(self._marathon)
         if (agent := self._master.find(self._host)) and agent.deactivated:
             self._master.reactivate(agent)
@@ -96,12 +94,13 @@ class Drain:
             agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
         own = self._marathon.info().get("frameworkId") if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
-        return Plan(agent, drain_plan.moves(agent, agents, found, self._raised(found)), others)
+        return Plan(agent, drain_plan.moves(agent, agents, found, self._original_counts(found)), others)
 
-    def _refuse_second(self, plan: Plan) -> None:
-        """A second drain would take the raised number of an app's instances for its own."""
+    def _refuse_concurrent(self, plan: Plan) -> None:
+        """A second drain would mistake an app's temporary instance count for the original one."""
+        apps = {move.app for move in plan.moves}
         for other in self._cluster.hosts:
-            shared = _noted(self._state.drain(other.name)).keys() & {move.app for move in plan.moves}
+            shared = _saved_counts(self._state.drain(other.name)).keys() & apps
             if shared and other.name != self._host.name:
                 raise RefusedError(
                     f"the drain of {other.name} has not finished moving {', '.join(sorted(shared))}",
@@ -112,8 +111,8 @@ class Drain:
         """Scaling an app would cancel its deployment, and that may still need this agent."""
 
         def deploying(found: Workloads) -> list[str]:
-            raised = self._raised(found)
-            return [id for id, each in found.items() if each.actions and each.on(agent) and id not in raised]
+            scaled_up = self._original_counts(found)
+            return [id for id, each in found.items() if each.actions and each.on(agent) and id not in scaled_up]
 
         if ids := deploying(self._read()):
             tell(f"waiting for the deployment of {', '.join(ids)}")
@@ -123,12 +122,12 @@ class Drain:
 
     def _move(self, marathon: MarathonClient, plan: Plan, found: Workloads, tell: Callable[[str], None]) -> None:
         moving = [move for move in plan.moves if move.replaced]
-        own = self._raised(found) | {move.app: move.instances for move in moving}
+        original = self._original_counts(found) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}
-        notes = {id: (instances, max(found[id].instances, targets.get(id, 0))) for id, instances in own.items()}
+        counts = {id: (instances, max(found[id].instances, targets.get(id, 0))) for id, instances in original.items()}
         with state_folder(self._state):
-            self._refuse_second(plan)  # two drains may have begun at the same moment
-            write_private(self._notes, json.dumps(notes))
+            self._refuse_concurrent(plan)  # two drains may have begun at the same moment
+            write_private(self._counts_file, json.dumps(counts))
         for id, instances in targets.items():
             if found[id].instances != instances:
                 workloads.scale(marathon, found[id], instances)
@@ -146,15 +145,15 @@ class Drain:
                 f"{move.app} has no replacement after {self._timeout:g} s: {why}",
                 fix=f"make room on other agents or repair the app, then {self._again}",
             )
-        left = found[move.app].on(agent) if move.app in self._raised(found) else []
+        left = found[move.app].on(agent) if move.app in self._original_counts(found) else []
         if old := [replica.id for replica in left if replica.id in move.replaced]:
             workloads.retire(marathon, found[move.app], old)
 
     def _scale_back(self, marathon: MarathonClient) -> None:
         found = self._read()
-        for id, instances in self._raised(found).items():
+        for id, instances in self._original_counts(found).items():
             workloads.scale(marathon, found[id], instances)
-        self._notes.unlink(missing_ok=True)
+        self._counts_file.unlink(missing_ok=True)
 
     def _finish(self, agent: Agent) -> None:
         """Let the master kill what is left, and wait until all tasks have ended."""
@@ -167,10 +166,10 @@ class Drain:
                 raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
             time.sleep(EVERY)
 
-    def _raised(self, found: Workloads) -> dict[str, int]:
-        """The own numbers of instances of apps that a drain has scaled up, unless somebody has scaled them since."""
-        notes = _noted(self._notes).items()
-        return {id: own for id, (own, most) in notes if id in found and own < found[id].instances <= most}
+    def _original_counts(self, found: Workloads) -> dict[str, int]:
+        """The original instance counts of apps that a drain has scaled up, unless somebody has scaled them since."""
+        counts = _saved_counts(self._counts_file).items()
+        return {id: count for id, (count, most) in counts if id in found and count < found[id].instances <= most}
 
     def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
         """The apps and pods as soon as something holds for them, or None after the timeout."""
@@ -184,7 +183,7 @@ class Drain:
             time.sleep(EVERY)
 
     @contextmanager
-    def _unlocked(self) -> Iterator[None]:
+    def _explaining_locks(self) -> Iterator[None]:
         try:
             yield
         except Locked as error:
@@ -192,18 +191,18 @@ class Drain:
             raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
 
 
-def _noted(path: Path) -> dict[str, tuple[int, int]]:
-    """For each app that a drain has scaled up: its own number of instances, and the raised one."""
+def _saved_counts(path: Path) -> dict[str, tuple[int, int]]:
+    """For each app that a drain has scaled up: its original instance count, and the temporary one."""
     try:
-        notes = json.loads(path.read_text(encoding="utf-8"))
+        counts = json.loads(path.read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    # Notes with only the first number are valid too. A drain at most doubles it.
-    return {id: (note[0], note[1]) if isinstance(note, list) else (note, 2 * note) for id, note in notes.items()}
+    # A file with only the original count is valid too. A drain at most doubles it.
+    return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
 
 
 def _is_replaced(agent: Agent, move: Move, found: Workloads) -> bool:
-    """Tasks on the agent do not count: that they fail may be the reason for the drain."""
+    """Tasks on the agent do not count: they may be unhealthy, and the reason for the drain."""
     if (workload := found.get(move.app)) is None:
         return True
     return sum(replica.ready for replica in workload.outside(agent)) >= min(move.elsewhere, workload.instances)

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from mesosctl.apps.master import Agent
 from mesosctl.apps.workloads import Workload
+from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model import Constraint, allows
 
 RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
@@ -22,9 +23,9 @@ class Move:
     app: str
     tasks: tuple[str, ...]
     instances: int
-    """The number that it has before and after the drain."""
+    """Its instance count before and after the drain."""
     killed: int = 0
-    """How many of the tasks end without a replacement that has started before."""
+    """How many of the tasks are killed before they have a replacement."""
     reason: str = ""
     """Why these have none."""
     waits: str = ""
@@ -45,17 +46,23 @@ class Plan:
     """Names of other frameworks with tasks there. They decide themselves what happens after these are killed."""
 
     @property
-    def losers(self) -> set[str]:
+    def killed(self) -> set[str]:
         """The apps, pods and frameworks that lose tasks without a replacement."""
         return {move.app for move in self.moves if move.killed} | set(self.others)
 
+    def check_against(self, confirmed: Plan, host: str, fix: str) -> None:
+        """Raise MesosctlError if this plan kills tasks that the one which the operator confirmed did not list."""
+        if more := sorted(self.killed - confirmed.killed):
+            what = f"the plan has changed: tasks of {', '.join(more)} would be killed too; nothing was killed"
+            raise MesosctlError(what, where=host, fix=fix)
+
 
 def moves(
-    agent: Agent, agents: Sequence[Agent], workloads: Mapping[str, Workload], raised: Mapping[str, int]
+    agent: Agent, agents: Sequence[Agent], workloads: Mapping[str, Workload], original: Mapping[str, int]
 ) -> tuple[Move, ...]:
     """What happens to the apps and pods of an agent.
 
-    `raised` has the own numbers of instances of those that an interrupted drain has scaled up.
+    `original` has the instance counts from before an interrupted drain, for those that it has scaled up.
     """
     candidates = [each for each in agents if each.id != agent.id and each.connected and not each.deactivated]
     free = {each.id: dict(each.free) for each in candidates}
@@ -63,11 +70,11 @@ def moves(
     for workload in workloads.values():
         if not (here := workload.on(agent)):
             continue
-        instances, outside = raised.get(workload.id, workload.instances), len(workload.outside(agent))
+        instances, outside = original.get(workload.id, workload.instances), len(workload.outside(agent))
         needed = max(0, min(len(here), instances - outside))
         placed = [each for replica in workload.replicas if not replica.ending for each in agents if replica.is_on(each)]
         count, reason, waits = _place(workload, needed, candidates, placed, free)
-        if workload.actions and workload.id not in raised:
+        if workload.actions and workload.id not in original:
             waits = "its deployment has to end first"
         tasks = tuple(replica.id for replica in here)
         elsewhere = min(instances, outside + count)
@@ -88,7 +95,7 @@ def _place(
     are added to it, and their resources are taken from `free`.
     """
     if needed and (workload.pinned or not candidates):
-        return 0, workload.pinned or "there is no other agent", ""
+        return 0, workload.pinned or "no other agent is available", ""
     waits = ""
     for count in range(needed):
         allowed, rules = candidates, []
@@ -114,7 +121,7 @@ def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) 
     try:
         return allows(constraint, agent.value_of(constraint.fieldName), values)
     except (re.error, ValueError):
-        return True  # Apache's Marathon has Java's patterns; in doubt, waiting is better than killing
+        return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
 
 
 def _lacking(workload: Workload, free: Mapping[str, float]) -> list[str]:

@@ -196,7 +196,7 @@ def _begin_all(
             begun.append((definition, _begin(site, definition, force, follow)))
         except MesosctlError:
             if created := [each.id for each, deployment in begun if deployment]:
-                click.echo(f"Created before the error, and kept by the next run: {', '.join(created)}", err=True)
+                click.echo(f"These were created before the error, and stay: {', '.join(created)}", err=True)
             raise
     return begun
 

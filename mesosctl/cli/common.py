@@ -43,7 +43,7 @@ def inventory_only_option(function: Function) -> Function:
     @functools.wraps(function)
     def inject(*args: Any, **kwargs: Any) -> Any:
         named = click.get_current_context().meta.get(_META)
-        return function(*args, inventory=_found(named), **kwargs)
+        return function(*args, inventory=_inventory_path(named), **kwargs)
 
     option = click.option(
         "-i",
@@ -58,7 +58,7 @@ def inventory_only_option(function: Function) -> Function:
     return option(inject)  # type: ignore[return-value]
 
 
-def _found(named: str | None) -> Path:
+def _inventory_path(named: str | None) -> Path:
     try:
         return find_inventory(named)
     except UsageError as error:

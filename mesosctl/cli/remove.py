@@ -58,7 +58,7 @@ def remove(host: str, force: bool, dry_run: bool, yes: bool, timeout: float, sit
     this and asks first. If it is interrupted, run it again.
     """
     if has_left_inventory(site, host):
-        return finish(site, host, "remove", yes=yes, dry_run=dry_run)
+        return resume_departure(site, host, "remove", yes=yes, dry_run=dry_run)
     departure = Departure(site, host, force=force)
     departure.look()
     departure.show()
@@ -142,15 +142,11 @@ class Departure:
         lost = "; its address is among the lost_hosts, which no other host answers" if self._force else ""
         click.echo(f"  {self._path.name}: {name} is deleted{lost}")
 
-    def refuse_more_than(self, agreed: Departure) -> None:
-        """Raise MesosctlError if tasks would be killed that the plan of `agreed` did not list."""
-        now, before = (each._moves.losers if each._moves else set() for each in (self, agreed))
-        if agreed._moves and (more := sorted(now - before)):
-            raise MesosctlError(
-                f"by now, tasks of {', '.join(more)} would be killed too; none was killed",
-                where=self._host.name,
-                fix=f"see the new plan: mesosctl remove {self._host.name}",
-            )
+    def check_against(self, confirmed: Departure) -> None:
+        """Raise MesosctlError if tasks would be killed that the confirmed plan did not list."""
+        name = self._host.name
+        if self._moves and confirmed._moves:
+            self._moves.check_against(confirmed._moves, name, f"see the new plan: mesosctl remove {name}")
 
     def go(self, timeout: float) -> None:
         """Move its tasks, undo everything on it, and remove it from the inventory and from the other hosts' files."""
@@ -160,14 +156,14 @@ class Departure:
             if self._moves:
                 drain_of(self._site, self._before, self._host, timeout).run(self._moves, click.echo)
             else:
-                _give_up_drain(self._site, self._host)
+                _cancel_drain(self._site, self._host)
             self._leave_ensemble()
             self._undo()
         write_inventory(self._before, self._host.name, self._inventory)
         use(self._session, self._after)
         steps = workflow.steps_for(self._session.limit)
         expect(self._session.execute(steps, APPLY, action="remove"), AGAIN)
-        leaving(self._before, self._host.name).unlink(missing_ok=True)
+        departure_marker(self._before, self._host.name).unlink(missing_ok=True)
 
     def _leave_ensemble(self) -> None:
         if not self._host.has(Role.ZOOKEEPER):
@@ -188,24 +184,24 @@ class Departure:
             click.echo(f"{self._host.name}: the operator's key was kept, because there is no other way to log in")
 
 
-def leaving(cluster: Cluster, name: str) -> Path:
-    return ClusterState(cluster.state_dir).leaving(name)
+def departure_marker(cluster: Cluster, name: str) -> Path:
+    return ClusterState(cluster.state_dir).departure_marker(name)
 
 
 def write_inventory(cluster: Cluster, name: str, data: bytes) -> None:
-    """Replace the inventory, and note why: the same command must be accepted again, whatever hosts it has then."""
+    """Write the inventory, after a marker that lets the same command resume although the hosts have changed."""
     with state_folder(ClusterState(cluster.state_dir)):
-        leaving(cluster, name).touch(mode=0o600)
+        departure_marker(cluster, name).touch(mode=0o600)
     edit.write(cluster.path, data)
 
 
 def has_left_inventory(site: Site, name: str) -> bool:
     """Whether a run has deleted this host from the inventory, and stopped before the other hosts knew it."""
-    return bool(site.cluster and not site.cluster.has_host(name) and leaving(site.cluster, name).exists())
+    return bool(site.cluster and not site.cluster.has_host(name) and departure_marker(site.cluster, name).exists())
 
 
-def finish(site: Site, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
-    """Continue after `has_left_inventory`: bring the other hosts to what the inventory says."""
+def resume_departure(site: Site, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+    """Resume after `has_left_inventory`: apply the inventory to the other hosts."""
     assert site.cluster
     outcome.note(cluster=site.cluster.name, host=name)
     click.echo(f"{name} has left the inventory already; this updates the other hosts.")
@@ -217,7 +213,7 @@ def finish(site: Site, name: str, action: str, *, yes: bool, dry_run: bool) -> E
         expect(report, AGAIN)
     if dry_run:
         return exit_code(report)
-    leaving(site.cluster, name).unlink(missing_ok=True)
+    departure_marker(site.cluster, name).unlink(missing_ok=True)
     click.echo(f"\n{name} is removed. Next: mesosctl status")
     return ExitCode.OK
 
@@ -270,10 +266,10 @@ def mark_gone(site: Site, host: Host) -> None:
     if host.has(Role.AGENT):
         known = site.master().mark_gone(host)
         click.echo(f"{host.name}: {'its tasks are replaced' if known else 'no master knows its agent'}")
-        _give_up_drain(site, host)
+        _cancel_drain(site, host)
 
 
-def _give_up_drain(site: Site, host: Host) -> None:
-    """Scale back the apps of a drain that the host did not live to finish."""
+def _cancel_drain(site: Site, host: Host) -> None:
+    """Scale apps back if the agent was lost during a drain."""
     if site.cluster and (drain := drain_of(site, site.cluster, host)).is_unfinished:
         drain.undo()

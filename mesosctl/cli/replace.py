@@ -11,14 +11,14 @@ from mesosctl.cli.remove import (
     AGAIN,
     Departure,
     address_of,
+    departure_marker,
     departure_options,
     expect,
-    finish,
     has_left_inventory,
     inventory_of,
-    leaving,
     mark_gone,
     note_departure,
+    resume_departure,
     use,
     write_inventory,
 )
@@ -46,7 +46,7 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
     If it is interrupted, run it again.
     """
     if has_left_inventory(site, old):
-        return finish(site, old, "replace", yes=yes, dry_run=dry_run)
+        return resume_departure(site, old, "replace", yes=yes, dry_run=dry_run)
     cluster, gone = inventory_of(site, old)
     name, address = _new_host(new, cluster, old)
     if not cluster.has_host(name):
@@ -88,13 +88,13 @@ def replace(old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: 
         write_inventory(cluster, old, inventory)
         session = Session(cluster.path, RunOptions(), stages=STAGE_NAMES)
         expect(session.execute(workflow.steps_for(session.limit), APPLY, action="replace"), AGAIN)
-        if agreed := departure:
+        if confirmed := departure:
             site.reread()
             departure = Departure(site, old)
             departure.look()
-            departure.refuse_more_than(agreed)
+            departure.check_against(confirmed)
             departure.go(timeout)
-    leaving(cluster, old).unlink(missing_ok=True)
+    departure_marker(cluster, old).unlink(missing_ok=True)
     click.echo(f"\n{name} has replaced {old}. Next: mesosctl status")
     return ExitCode.OK
 
@@ -109,7 +109,9 @@ def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
         for host in cluster.hosts
         if target.name == host.name or target.address == host.address
     ]
-    was_added = taken == [(target.name, target.address)] and target.name != old and leaving(cluster, old).exists()
+    was_added = (
+        taken == [(target.name, target.address)] and target.name != old and departure_marker(cluster, old).exists()
+    )
     if taken and not was_added:
         fix = f"name a new host; to do without one: mesosctl remove {old}"
         raise UsageError(f"the inventory has {target.name} or its address already", fix=fix)

@@ -77,7 +77,7 @@ def upgrade(
             plan.hosts[name].notes.append(note)
     due = _due(plan)
     if due and not plan.interrupted and any(host.former_version for host in before.found.values()):
-        engine.refuse_another(_look_back(session)[1], due)
+        engine.refuse_unfinalized(_look_back(session)[1], due)
     first = engine.canaries([host for host in session.limit.hosts if host.name in due], before.found)
     if not options.for_programs:
         _show(session.cluster, plan, steps, before, first, notes, diffs=diff)
@@ -98,7 +98,7 @@ def upgrade(
         report = with_canaries(session.execute(steps, APPLY, action="upgrade"), report)
     if exit_code(report) is ExitCode.OK:
         with session.run("upgrade") as run:
-            engine.note_complete(run)
+            engine.mark_complete(run)
     code = session.finish(report)
     if not options.for_programs:
         again = f"run this again, or return to the former version: {ROLL_BACK}"
@@ -209,7 +209,7 @@ def _look(session: Session, chosen: Mapping[str, str] | None = None) -> Versions
                 packages = look(run, wanted(run, chosen))
             versions.refuse(packages, chosen)
         found = status.gather(run)
-    return _found(run, found, packages)
+    return _versions_found(run, found, packages)
 
 
 def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
@@ -217,10 +217,10 @@ def _look_back(session: Session) -> tuple[VersionsFound, engine.Former]:
     with session.run("rollback") as run:
         former = engine.former(run)
         found = status.gather(run)
-    return _found(run, found, {}), former
+    return _versions_found(run, found, {}), former
 
 
-def _found(run: Run, found: status.ClusterStatus, packages: Versions) -> VersionsFound:
+def _versions_found(run: Run, found: status.ClusterStatus, packages: Versions) -> VersionsFound:
     if run.report.interrupted:
         raise KeyboardInterrupt
     return VersionsFound({host.host: host for host in found.hosts if run.is_alive(host.host)}, packages, run.report)

@@ -184,7 +184,7 @@ class Former:
     obstacles: Sequence[str]
     """Why that version cannot return."""
     complete: Collection[str] = ()
-    """The hosts whose upgrade has run to its end."""
+    """The hosts whose upgrade is complete."""
 
 
 def former(run: Run) -> Former:
@@ -208,12 +208,12 @@ def former(run: Run) -> Former:
     )
 
 
-def note_complete(run: Run) -> None:
-    """Note on the hosts that their upgrade has run to its end. Whatever `upgrade` finds to change later is another."""
+def mark_complete(run: Run) -> None:
+    """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
     ask(run, "complete", lambda host: '[ ! -f "$S/former/paths" ] || : >"$S/former/complete"\n')
 
 
-def refuse_another(found: Former, due: Collection[str]) -> None:
+def refuse_unfinalized(found: Former, due: Collection[str]) -> None:
     """Raise RefusedError if the `due` hosts still keep the version before an earlier upgrade.
 
     Hosts keep one former version. A first host that fails would return to that, not to the one that the others run.

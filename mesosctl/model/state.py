@@ -83,7 +83,7 @@ class ClusterState:
         """The apps that the drain of this host has scaled up, as JSON, until they are scaled back."""
         return self.folder / f"drain-{host}.json"
 
-    def leaving(self, host: str) -> Path:
+    def departure_marker(self, host: str) -> Path:
         """Exists from the moment `remove` or `replace` edits the inventory until that host has left."""
         return self.folder / f".leaving-{host}"
 

@@ -145,7 +145,7 @@ def test_several_apps_of_which_one_is_refused(cli: Cli) -> None:
     volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}
     needs_a_role = sleeper("db", residency={}, container={"type": "MESOS", "volumes": [volume]})
     told = cli("run", "-", given=[sleeper("new"), needs_a_role], code=ExitCode.FAILED)
-    assert "Created before the error, and kept by the next run: /new" in told
+    assert "These were created before the error, and stay: /new" in told
 
 
 def test_several_apps_and_groups(cli: Cli) -> None:

@@ -46,8 +46,8 @@ def marathon(*apps, pods=(), deployments=()):
     return SimpleNamespace(apps=lambda embed: apps, pods=lambda: pods, deployments=lambda: deployments)
 
 
-def moves(*apps, agents=AGENTS, raised=None, **more):
-    return drain_plan.moves(AGENT, agents, workloads.read(marathon(*apps, **more)), raised or {})
+def moves(*apps, agents=AGENTS, original=None, **more):
+    return drain_plan.moves(AGENT, agents, workloads.read(marathon(*apps, **more)), original or {})
 
 
 @pytest.mark.parametrize(
@@ -88,7 +88,7 @@ def test_what_cannot_move(definition, killed, reason):
 @pytest.mark.parametrize("other", [agent("h2", deactivated=True), agent("h2", connected=False)])
 def test_agents_that_get_no_tasks_do_not_count(other):
     [move] = moves(app("h1"), agents=[AGENT, other])
-    assert move.reason == "there is no other agent"
+    assert move.reason == "no other agent is available"
 
 
 def test_an_app_without_room_waits_and_is_not_killed():
@@ -98,7 +98,7 @@ def test_an_app_without_room_waits_and_is_not_killed():
 
 
 def test_replacements_of_an_interrupted_drain_count():
-    [move] = moves(app("h1 h2 h3", "hostname UNIQUE"), raised={"/web": 2})
+    [move] = moves(app("h1 h2 h3", "hostname UNIQUE"), original={"/web": 2})
     assert (move.instances, move.killed, move.replaced, move.elsewhere) == (2, 0, ("t0",), 2)
 
 
@@ -146,7 +146,7 @@ def test_the_successor_of_a_host_takes_its_tasks(tmp_path):
     client = marathon(app("h1", "rack IS a", cpus=2))
     client.info = dict
     drain = Drain(master, client, cluster(tmp_path), H3, 5)
-    assert drain.plan().losers == {"/web"}
+    assert drain.plan().killed == {"/web"}
     [move] = drain.plan(successor="h9").moves
     assert (move.killed, move.waits) == (0, "")
 

@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.cli import versions
 from mesosctl.cli.upgrade import with_canaries
-from mesosctl.engine.upgrade import Former, canaries, meant_to_run, not_working, refuse_another, refuse_upgrade
+from mesosctl.engine.upgrade import Former, canaries, meant_to_run, not_working, refuse_unfinalized, refuse_upgrade
 from mesosctl.errors import RefusedError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
@@ -85,11 +85,11 @@ def test_an_upgrade_adds_no_services() -> None:
 
 def test_an_upgrade_continues_but_another_one_has_to_wait() -> None:
     kept = Former(releases={"h1": "0.1.0", "h2": "0.1.0"}, zookeepers={}, packages={}, obstacles=(), complete=["h1"])
-    refuse_another(kept, {"h2"})
+    refuse_unfinalized(kept, {"h2"})
     with pytest.raises(RefusedError, match="mesosctl rollback"):
-        refuse_another(kept, {"h1", "h2"})
+        refuse_unfinalized(kept, {"h1", "h2"})
     with pytest.raises(RefusedError, match=r"--finalize\. Then"):
-        refuse_another(replace(kept, obstacles=["other TLS settings"]), {"h2"})
+        refuse_unfinalized(replace(kept, obstacles=["other TLS settings"]), {"h2"})
 
 
 def test_the_summary_counts_the_changes_of_the_first_host() -> None:

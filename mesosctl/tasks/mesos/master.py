@@ -117,15 +117,15 @@ fi
 def read(answer: PrintedValues) -> MasterState:
     metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
-    out = {str(each.get("hostname")): each.get("drain_info") or {} for each in agents if each.get("deactivated")}
+    drains = {str(each.get("hostname")): each.get("drain_info") or {} for each in agents if each.get("deactivated")}
     return MasterState(
         standing=answer.first("standing"),
         agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
         or int(metrics.get("master/slaves_active", 0)),
         frameworks=int(metrics.get("master/frameworks_active", 0)),
         tasks=int(tasks),
-        drained=tuple(name for name in sorted(out) if out[name].get("state") == "DRAINED"),
-        draining=tuple(name for name in sorted(out) if out[name].get("state") != "DRAINED"),
+        drained=tuple(name for name in sorted(drains) if drains[name].get("state") == "DRAINED"),
+        draining=tuple(name for name in sorted(drains) if drains[name].get("state") != "DRAINED"),
         disconnected=int(metrics.get("master/frameworks_disconnected", 0)),
         subscribed=_subscribed(metrics),
     )
