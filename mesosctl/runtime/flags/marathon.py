@@ -234,7 +234,9 @@ class MarathonFlags(Flags):
     mesos_leader_ui_url: str | None = optional(TEXT, "Where the Mesos master's page is. By default the leader's.")
     mesos_role: str | None = optional(TEXT, "Role to register with.")
     mesos_user: str | None = optional(TEXT, "User of tasks whose app names none. By default the one this runs as.")
-    min_revive_offers_interval: int = flag(INTEGER, "5000", "The least time between two requests for declined offers.")
+    min_revive_offers_interval: int | None = optional(
+        INTEGER, "The least time between two requests for declined offers. By default it adapts to their cost."
+    )
     reconciliation_initial_delay: int = flag(INTEGER, "15000", "When the master is first asked for all tasks.")
     reconciliation_interval: int = flag(INTEGER, "600000", "Time between such questions.")
     scale_apps_initial_delay: int = flag(INTEGER, "15000", "When the number of instances is first checked.")

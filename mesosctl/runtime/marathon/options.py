@@ -30,8 +30,8 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     executor: str = "//cmd"
     decline_seconds: float = 120.0
     """How long declined resources are not offered again."""
-    revive_seconds: float = 5.0
-    """Minimum time between two revives."""
+    revive_seconds: float | None = None
+    """Minimum time between two revives. None leaves their pace to `Revives`."""
     launch_timeout: float = 300.0
     """`--task_launch_timeout`: a task that is still staging after it is killed."""
     confirm_timeout: float = 300.0
@@ -59,7 +59,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
 def options(flags: MarathonFlags) -> Options:
     """The settings of the core."""
     roles = (flags.default_accepted_resource_roles or "").split(",")
-    most = flags.max_instances_per_offer
+    most, revive_interval = flags.max_instances_per_offer, flags.min_revive_offers_interval
     return Options(
         role=flags.mesos_role or "*",
         principal=flags.mesos_authentication_principal,
@@ -67,7 +67,7 @@ def options(flags: MarathonFlags) -> Options:
         env_vars_prefix=flags.env_vars_prefix or "",
         executor=flags.executor,
         decline_seconds=flags.decline_offer_duration / 1000,
-        revive_seconds=flags.min_revive_offers_interval / 1000,
+        revive_seconds=None if revive_interval is None else revive_interval / 1000,
         launch_timeout=flags.task_launch_timeout / 1000,
         confirm_timeout=flags.task_launch_confirm_timeout / 1000,
         reconcile_first=flags.reconciliation_initial_delay / 1000,

@@ -15,7 +15,7 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.marathon_model import Pod, RunSpec, config_version
-from mesosctl.runtime.clock import Clock, Timer, each_in_turn
+from mesosctl.runtime.clock import Clock, each_in_turn
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer
@@ -28,6 +28,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     volume_on,
 )
 from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
+from mesosctl.runtime.marathon.core.revives import Revives
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Instance,
@@ -47,8 +48,8 @@ _Operation = Offer.Operation
 _USED_REFUSE_SECONDS = 0.0
 """The filter for the rest of an accepted offer: the next instance may fit."""
 _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
-"""Instances launched before other work gets its turn: the larger of 100 and 5 for each offer. The rest of the offers
-returns in a moment."""
+"""Instances launched before other work gets its turn: the larger of 100 and 5 for each offer. A revive brings the rest
+of the offers back."""
 _MOST_OFFERS_KEPT = 5
 _MOST_AGENTS_KEPT = 1000
 
@@ -88,9 +89,7 @@ class Launcher:
         self._first = 0
         """Which of the waiting apps sees the next offer first."""
         self._suppressed = False
-        self._revived = float("-inf")
-        self._revival: Timer | None = None
-        self._revives_at = 0.0
+        self._revives = Revives(options.revive_seconds, clock, self._revive, self._delays)
         self._connected = False
         self._framework_id = ""
         self._unneeded: dict[str, Reservation] = {}
@@ -100,25 +99,26 @@ class Launcher:
 
     def enqueue(self, app: RunSpec) -> None:
         """Another instance of the app waits: revive offers as soon as it may be launched."""
-        self._revive_from(self._backoff.until(app))
+        self._want_offers(self._backoff.until(app))
 
     def release(self, reservation: Reservation) -> None:
         """Give up a reservation that no instance needs any more, once it is offered."""
         self._unneeded[reservation.id] = reservation
-        self._revive_from(0)
+        self._want_offers()
 
     def connected(self, framework_id: str, region: str | None) -> None:
         """Marathon has subscribed, for the first time or again. `region` is the master's."""
         self._framework_id, self._matcher.region = framework_id, region
-        self._connected, self._suppressed, self._revived = True, False, float("-inf")
+        self._connected, self._suppressed = True, False
+        self._revives.reset()
         for app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
         if self._unneeded:
-            self._revive_from(0)
+            self._want_offers()
 
     def disconnected(self) -> None:
         self._connected = False
-        self._stop_timer()
+        self._revives.cancel()
 
     def failed(self, app: RunSpec) -> None:
         """A task has failed: delay the next launch of the app."""
@@ -157,38 +157,16 @@ class Launcher:
         assert instance is not None
         return self._definition(instance)
 
-    def _revive_from(self, earliest: float) -> None:
-        """Ask for declined offers again, at that time of the monotonic clock or as soon as allowed after it."""
-        if not self._connected:
-            return
-        at = max(earliest, self._revived + self._options.revive_seconds)
-        if self._revival and self._revives_at <= at:
-            return
-        self._stop_timer()
-        now = self._clock.monotonic()
-        if at <= now:
-            self._revive()
-        else:
-            self._revives_at = at
-            self._revival = self._clock.after(at - now, self._revive)
+    def _want_offers(self, delay_ends: float = 0.0) -> None:
+        if self._connected:
+            self._revives.request(delay_ends)
 
     def _revive(self) -> None:
-        self._revival = None
-        self._revived = self._clock.monotonic()
         self._suppressed = False
         self._effects.revive()
-        later = [until for until in map(self._delay, self._instances.waiting()) if until > self._revived]
-        if later:
-            self._revives_at = min(later)
-            self._revival = self._clock.after(self._revives_at - self._revived, self._revive)
 
-    def _delay(self, app_id: str) -> float:
-        return self._backoff.until(self._next_app(app_id))
-
-    def _stop_timer(self) -> None:
-        if self._revival:
-            self._revival.cancel()
-            self._revival = None
+    def _delays(self) -> list[float]:
+        return [self._backoff.until(self._next_app(app_id)) for app_id in self._instances.waiting()]
 
     # Offers.
 
@@ -198,6 +176,7 @@ class Launcher:
 
     def _use(self, offers: Sequence[Offer]) -> Iterator[None]:
         """Launch on the offers. Yields after each launch and each answer to the master."""
+        revives_before = self._revives.sent
         uses = [self._begin(offer) for offer in offers]
         left, goes_on = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses)), True
         while goes_on:
@@ -218,8 +197,19 @@ class Launcher:
         self._attempts.keep_only(waiting)
         if not waiting and not self._unneeded and not self._suppressed:
             self._suppressed = True
-            self._stop_timer()
+            self._revives.cancel()
             self._effects.suppress()
+
+        def answered() -> None:
+            # A revive does not cover the offers that Marathon held at that moment.
+            if (not left or self._revives.sent != revives_before) and not self._suppressed:
+                self._want_offers()
+            self._revives.answered(len(unused))
+
+        if len(unused) == len(uses):
+            answered()
+        else:
+            self._effects.persist((), answered)  # after the accepts, which wait for the store
 
     def _begin(self, offer: Offer) -> _OfferUse:
         self._first += 1
