@@ -15,7 +15,7 @@ from collections.abc import Sequence
 import click
 
 from mesosctl import __version__
-from mesosctl.errors import ExitCode, MesosctlError
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 
 COLLECT_AFTER = 50_000
 """New objects before Python collects garbage. Commands are short and leave little of it, and with Python's default a
@@ -101,6 +101,10 @@ class LazyGroup(click.Group):
             near = difflib.get_close_matches(args[0], COMMANDS, 1)
             hint = f"; did you mean {near[0]}?" if near and near[0] not in DESTRUCTIVE else ""
             ctx.fail(f"there is no command {args[0]}{hint}")
+        if sys.platform == "win32":  # before the command is imported: most need fcntl
+            raise RefusedError("native Windows is not supported; run mesosctl in WSL 2")
+        if args and args[0] in ("dev", "lab") and sys.platform != "linux":
+            raise RefusedError(f"`{args[0]}` needs Linux; run it on a Linux machine or in a virtual machine")
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:

@@ -10,7 +10,6 @@ import os
 import shutil
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -95,8 +94,6 @@ def running_engine() -> DockerEngine | None:
     That is our own while it has labs, restarted if the machine was rebooted; otherwise the one that runs. Raises
     RefusedError if this machine cannot host a lab at all.
     """
-    if not sys.platform.startswith("linux"):
-        raise RefusedError("a lab needs Linux", fix="run it on a Linux machine, or in a virtual machine")
     if os.geteuid() != 0:
         raise RefusedError("a lab needs root", fix="run it with sudo")
     if not shutil.which("docker"):

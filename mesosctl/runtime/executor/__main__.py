@@ -1,5 +1,9 @@
 """`python -m mesosctl.runtime.executor`: mesos-executor."""
 
-from mesosctl.runtime.executor.program import main
+from mesosctl.runtime.launch import require_linux
+
+require_linux()
+
+from mesosctl.runtime.executor.program import main  # noqa: E402
 
 main()
