@@ -5,6 +5,7 @@ Commands are imported when they are called, so that `mesosctl --help` costs litt
 
 from __future__ import annotations
 
+import atexit
 import gc
 import importlib
 import io
@@ -125,6 +126,7 @@ def root() -> None:
 def main(arguments: Sequence[str] | None = None) -> None:
     """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
     gc.set_threshold(COLLECT_AFTER)
+    atexit.register(gc.freeze)  # otherwise Python ends by searching all classes and modules for garbage
     arguments = sys.argv[1:] if arguments is None else list(arguments)
     if arguments[:1] in (["help"], ["version"]):
         arguments = [*arguments[1:], f"--{arguments[0]}"]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import functools
-import json
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -12,7 +11,6 @@ from pathlib import Path
 from typing import Any, TypeVar
 
 import click
-from click.shell_completion import CompletionItem
 
 from mesosctl.cli.layout import columns
 from mesosctl.errors import ExitCode, RefusedError, UsageError
@@ -135,12 +133,12 @@ def run_options(function: Function) -> Function:
     return decorated  # type: ignore[no-any-return]
 
 
-def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     from mesosctl.cli.completion import limit_words
 
     # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
     named = ctx.meta.get(_META) or next(iter(ctx.args), None)
-    return [CompletionItem(word) for word in limit_words(named, incomplete)]
+    return limit_words(named, incomplete)
 
 
 limit_option = click.option(
@@ -196,6 +194,8 @@ _RUN_OPTIONS: tuple[Callable[[Any], Any], ...] = (
 
 def print_document(document: object, output: str) -> None:
     """Print a document for programs; `output` is `json` or `yaml`."""
+    import json
+
     if output == "yaml":
         click.echo(yaml_text(document), nl=False)
     else:
@@ -203,6 +203,8 @@ def print_document(document: object, output: str) -> None:
 
 
 def yaml_text(document: object) -> str:
+    import json
+
     import yaml
 
     # what JSON would make of it: tuples are lists, and members of an enumeration are texts

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shutil
 import sys
 from collections.abc import Iterator, Sequence
 
@@ -14,6 +13,8 @@ GAP = "  "
 
 def width() -> int:
     """The number of characters that fit into a line."""
+    import shutil  # it loads three compression libraries, and most commands print no table
+
     return shutil.get_terminal_size((sys.maxsize, 40)).columns if sys.stdout.isatty() else sys.maxsize
 
 

@@ -16,9 +16,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.errors import MesosctlError
+from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
-from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.zookeeper.package import archive_file
 
 TIMEOUT = 60
@@ -35,7 +35,7 @@ class DeclaredTarball(NamedTuple):
 
 def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
     """The tarballs of the inventory."""
-    roles = {component.settings.model: component.role for component in COMPONENTS if component.settings}
+    roles = {section.model: role for role, section in OWN.items()}
     own = {roles[type(section)]: section for section in cluster.own.values()}
     for name, section in {Role.ZOOKEEPER: cluster.zookeeper, **own}.items():
         for key in fields(section):

@@ -8,15 +8,13 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError
+from mesosctl.inventory.spec import OWN
 from mesosctl.model import NOTHING, Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.security import vault
-from mesosctl.security.secured import secured
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.secrets import named_file
-from mesosctl.tasks.components import COMPONENTS
 from mesosctl.text import read_text
 
 HOST = "{host}"
@@ -44,9 +42,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     secure = values.get("secure", False)
     if secure and reader.given(("mesos", "authentication")) and not reader.given(_OPERATORS):
         values["mesos"] = _with_operators(values["mesos"], "all")
-    own = [
-        values.pop(component.role, None) or component.settings.model() for component in COMPONENTS if component.settings
-    ]
+    own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = Cluster(
         name=name,
         own={type(settings): settings for settings in own},
@@ -62,6 +58,9 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
 
 def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
     """With the stored certificates and passwords, and new ones for what has none."""
+    from mesosctl.security import vault  # it loads OpenSSL
+    from mesosctl.security.secured import secured
+
     if cluster.mesos.tls:
         reader.complain(
             ("mesos", "tls"),

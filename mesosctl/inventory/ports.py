@@ -9,14 +9,12 @@ from dataclasses import replace
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.tasks.component import Port
-from mesosctl.tasks.ports import listening
-from mesosctl.tasks.zookeeper.component import PORT_SETTINGS, is_port
+from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
 
 
 def check(cluster: Cluster, reader: SettingsReader) -> None:
     """Report ports that two services of one host would share, once for each pair of keys."""
-    for name in PORT_SETTINGS:
+    for name in ZOOKEEPER_SETTINGS:
         value = cluster.zookeeper.settings.get(name)
         if value is not None and not is_port(value):
             path = ("zookeeper", "settings", name)

@@ -13,13 +13,13 @@ from mesosctl.text import decoded
 
 _BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Line ends of YAML 1.1."""
-_ILLEGAL = re.compile("[^\t\n\r\x20-\x7e\x85\xa0-\ud7ff\ue000-\ufffd\U00010000-\U0010ffff]")
+_ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that YAML 1.1 forbids."""
-_KEY = r"""(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
-_IN_BLOCK = re.compile(_KEY + r"(?P<secret>[^\s#{\[&*].*)", re.I)
-_IN_FLOW = re.compile(_KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)""", re.I)
-_CREDENTIALS = re.compile(r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@")
-"""Possible secrets in a text that may not be valid YAML."""
+_KEY = r"""(?i)(?:pas|pwd|secret|token)\w*["']?\s*:\s+(?!["']?(?:env|file):)"""
+_IN_BLOCK = _KEY + r"(?P<secret>[^\s#{\[&*].*)"
+_IN_FLOW = _KEY + r"""(?P<secret>"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s,}][^,}]*)"""
+_CREDENTIALS = r"(?:[^\s@:/]|//):(?!//)(?P<secret>\S+)@"
+"""Possible secrets in a text that may not be valid YAML. Only an inventory with problems pays for compiling them."""
 _MASK = "***"
 
 
@@ -79,7 +79,7 @@ def _masked(line: str, caret: int) -> tuple[str, int]:
     """A line with masked secrets, and the new position of the caret."""
     for pattern in (_IN_FLOW if "{" in line else _IN_BLOCK, _CREDENTIALS):
         position = 0
-        while match := pattern.search(line, position):
+        while match := re.compile(pattern).search(line, position):
             start, end = match.span("secret")
             line = line[:start] + _MASK + line[end:]
             if caret >= end:

@@ -19,7 +19,7 @@ from mesosctl.settings.kinds import BOOLEAN, Choice, Either, Integer, ListOf, Ma
 from mesosctl.settings.secrets import SECRET, MarathonFlagValue
 from mesosctl.settings.section import REQUIRED, Key, Overrides, Section, Variants
 from mesosctl.settings.tarball import EMPTY_SHA256, TARBALL
-from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.monitoring.settings import SETTINGS as MONITORING
 
 MEGABYTES = Integer(64, 1_048_576)
 COUNT = Integer(1, 1_000_000_000)
@@ -333,8 +333,8 @@ MESOS_PACKAGES = Section(
 )
 
 
-OWN = [(component, component.settings) for component in COMPONENTS if component.settings]
-"""Components that declare their section themselves."""
+OWN = {model.Role.MONITORING: MONITORING}
+"""The sections that components declare themselves, named like their role. Their values are in `Cluster.own`."""
 
 INVENTORY = Section(
     model.Cluster,
@@ -387,7 +387,7 @@ INVENTORY = Section(
     ),
     Key("mesos", MESOS, MESOS.doc, common=True),
     Key("marathon", MARATHON, MARATHON.doc, common=True),
-    *(Key(component.role, section, section.doc, default=section.model()) for component, section in OWN),
+    *(Key(role, section, section.doc, default=section.model()) for role, section in OWN.items()),
 )
 """The whole inventory. Its `values` are what `mesosctl.inventory.assemble` makes a Cluster from."""
 

@@ -9,11 +9,13 @@ from __future__ import annotations
 import functools
 import importlib
 from dataclasses import dataclass
-from typing import Protocol, cast
+from typing import TYPE_CHECKING, Protocol, cast
 
-from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.resources.types import Resource
+
+if TYPE_CHECKING:
+    from mesosctl.facts import Facts
+    from mesosctl.resources.types import Resource
 
 
 class Chapter(Protocol):

@@ -1,7 +1,9 @@
 """Describes a part of the stack that runs as a service: everything that the toolkit knows about it.
 
 Commands loop over `mesosctl.tasks.components.COMPONENTS` and name none of them. A new component is a module with a
-`Component`, its templates and its acceptance checks; `tests/unit/test_components.py` says what is missing.
+`Component`, its templates and its acceptance checks; `tests/unit/test_components.py` says what is missing. Its ports
+are in `mesosctl.tasks.ports` and its keys in `mesosctl.inventory.spec`, so that an inventory is validated without
+importing any component.
 """
 
 from __future__ import annotations
@@ -12,25 +14,8 @@ from dataclasses import dataclass
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
-from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.section import Section
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import Probe
-
-
-@dataclass(frozen=True, slots=True)
-class Port:
-    """A port on which a component listens."""
-
-    number: int
-    what: str
-    """As users are told: `ZooKeeper's clients`."""
-    path: KeyPath
-    """The name for users: `ZooKeeper's clients`."""
-    callers: frozenset[Role] = frozenset()
-    """Roles whose hosts connect to it."""
-    program: str = ""
-    """The program that listens there, if it is not the component's service."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -62,14 +47,9 @@ class Component:
     """The stage of `bootstrap` that starts it."""
     group: str
     """Its group and its role in Ansible."""
-    ports: Callable[[Cluster], Iterable[Port]]
     folders: Callable[[Cluster], Folders]
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
     """The folders in the host's present configuration, whatever the inventory declares now."""
-    host_ports: Callable[[Cluster], Iterable[Port]] = lambda cluster: ()
-    """Ports on every host of a cluster that has the component."""
-    callees: frozenset[Role] = frozenset()
-    """Roles to whose ports it connects, in addition to the ports that name it as a caller."""
     memory_mb: Callable[[Cluster], int]
     """Memory that it needs."""
     log: Callable[[Cluster], str]
@@ -88,5 +68,3 @@ class Component:
     """Resources that `reset` undoes first, while all services still run."""
     after_reset: Callable[[], list[Resource]] = list
     """Resources that `reset` undoes last, once nothing needs them."""
-    settings: Section | None = None
-    """The component's own section of the inventory, named like its role. Its values are in `Cluster.own`."""

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from mesosctl.model import Cluster, Host
-from mesosctl.tasks.component import Component, Port
+from mesosctl.tasks.component import Component
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.mesos.agent import COMPONENT as AGENT
 from mesosctl.tasks.mesos.master import COMPONENT as MASTER
 from mesosctl.tasks.monitoring.component import COMPONENT as MONITORING
+from mesosctl.tasks.ports import Port, of_role
 from mesosctl.tasks.zookeeper.component import COMPONENT as ZOOKEEPER
 
 COMPONENTS: tuple[Component, ...] = (ZOOKEEPER, MASTER, AGENT, MARATHON, MONITORING)
@@ -19,7 +20,7 @@ def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     for component in COMPONENTS:
         hosts = cluster.with_role(component.role)
         if may := next((may for host in hosts if (may := component.open_to_all(cluster, host))), ""):
-            found.setdefault(may, []).append(next(iter(component.ports(cluster))))
+            found.setdefault(may, []).append(of_role(cluster, component.role)[0])
     return found
 
 

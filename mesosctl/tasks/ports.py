@@ -2,25 +2,84 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
-from mesosctl.tasks import components
-from mesosctl.tasks.component import Port
+from mesosctl.settings.reader import KeyPath
+from mesosctl.tasks.monitoring.settings import Monitoring
+
+ZOOKEEPER_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
+"""Lines of zoo.cfg that open a port, with its purpose."""
+
+_MESOS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
+_MONITORING = frozenset({Role.MONITORING})
+
+
+@dataclass(frozen=True, slots=True)
+class Port:
+    """A port on which a host listens."""
+
+    number: int
+    what: str
+    """The name for users: `ZooKeeper's clients`."""
+    path: KeyPath
+    """The key of the inventory that sets it."""
+    program: str
+    """The service or program that listens there."""
+    callers: frozenset[Role] = frozenset()
+    """Roles whose hosts connect to it."""
+
+
+@once_per_cluster
+def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
+    """The ports of the hosts with a role. The first is the one for clients."""
+    match role:
+        case Role.ZOOKEEPER:
+            return tuple(_zookeeper(cluster))
+        case Role.MASTER:
+            path = ("mesos", "master", "port")
+            return (Port(cluster.mesos.master.port, "the master", path, "mesos-master", _MESOS | _MONITORING),)
+        case Role.AGENT:
+            path = ("mesos", "agent", "port")
+            return (Port(cluster.mesos.agent.port, "the agent", path, "mesos-agent", _MONITORING | {Role.MASTER}),)
+        case Role.MARATHON:
+            return (Port(cluster.marathon.port, "Marathon", ("marathon", "port"), "marathon", _MONITORING),)
+        case Role.MONITORING:
+            return (Port(cluster.settings(Monitoring).port, "Prometheus", ("monitoring", "port"), "prometheus"),)
+
+
+def _zookeeper(cluster: Cluster) -> Iterator[Port]:
+    def port(number: int, what: str, *key: str, callers: frozenset[Role] = frozenset()) -> Port:
+        return Port(number, what, ("zookeeper", *key), "zookeeper", callers)
+
+    zookeeper, peers = cluster.zookeeper, frozenset({Role.ZOOKEEPER})
+    yield port(zookeeper.client_port, "ZooKeeper's clients", "client_port", callers=_MESOS)
+    yield port(zookeeper.peer_port, "ZooKeeper's peers", "peer_port", callers=peers)
+    yield port(zookeeper.election_port, "ZooKeeper's election", "election_port", callers=peers)
+    if zookeeper.admin_port is not None:
+        yield port(zookeeper.admin_port, "ZooKeeper's admin server", "admin_port")
+    for name, what in ZOOKEEPER_SETTINGS.items():
+        if is_port(value := zookeeper.settings.get(name, "")):
+            yield port(int(value), what, "settings", name)
+
+
+def is_port(text: str) -> bool:
+    return bool(re.fullmatch(r"[1-9][0-9]{0,4}", text)) and int(text) <= 65535
 
 
 def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
     """The ports on which a host will listen, including sshd's, which the guide's start scripts use between nodes."""
-    yield Port(host.ssh.port, "sshd", ("ssh", "port"), frozenset({Role.MASTER}), program="sshd")
-    for component in components.of(host):
-        callers = frozenset(other.role for other in components.COMPONENTS if component.role in other.callees)
-        for port in component.ports(cluster):
-            yield replace(port, program=port.program or component.service, callers=port.callers | callers)
-    for component in components.COMPONENTS:
-        if cluster.with_role(component.role):
-            yield from component.host_ports(cluster)
+    yield Port(host.ssh.port, "sshd", ("ssh", "port"), "sshd", frozenset({Role.MASTER}))
+    for role in filter(host.has, Role):
+        yield from of_role(cluster, role)
+    if cluster.with_role(Role.MONITORING):
+        monitoring = cluster.settings(Monitoring)
+        # the kernel keeps the first 15 characters of a process' name
+        program = "node_exporter" if monitoring.node_exporter else "prometheus-node"
+        yield Port(monitoring.node_port, "the node exporter", ("monitoring", "node_port"), program, _MONITORING)
 
 
 def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:

@@ -6,7 +6,9 @@ import pytest
 
 import mesosctl
 from mesosctl import tasks
+from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
+from mesosctl.tasks import ports
 from mesosctl.tasks.components import COMPONENTS
 
 ROOT = Path(mesosctl.__file__).parents[1]
@@ -25,6 +27,11 @@ class TestComponent:
         order = [stage.name for stage in tasks.STAGES]
         earlier = COMPONENTS[: COMPONENTS.index(component)]
         assert all(order.index(other.stage) < order.index(component.stage) for other in earlier)
+
+    def test_its_first_port_is_that_of_its_service(self, component):
+        inventory = b"{name: c, hosts: {h1: {roles: [zookeeper, master]}}}"
+        first, *_ = ports.of_role(read_bytes(inventory, Path("inventory.yaml")).cluster, component.role)
+        assert first.program in (component.service, component.service.removeprefix("mesos-"))
 
     def test_it_has_an_ansible_role(self, component):
         folder = ROOT / "roles" / component.group

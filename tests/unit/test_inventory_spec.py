@@ -18,10 +18,10 @@ from mesosctl.inventory.example import example
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
+from mesosctl.inventory.spec import OWN
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import REQUIRED, Overrides, Section, Variants
-from mesosctl.tasks.components import COMPONENTS
 from tests.unit.expected_files import assert_same
 
 EXAMPLE = Path(__file__).parents[2] / "inventory.example.yaml"
@@ -34,7 +34,6 @@ NOT_DECLARED = {
 """Fields of the model that do not come from a key of the same name."""
 OTHER_DEFAULTS = {("Mesos", "quorum"): "auto", ("Mesos", "cluster"): None, ("Host", "ssh"): None}
 """Keys whose default the loader replaces."""
-OWN = {component.role: component.settings for component in COMPONENTS if component.settings}
 OUTSIDE_THE_MODEL = {("Cluster", "ssh"), *(("Cluster", role) for role in OWN)}
 """Keys that are merged into the hosts, and sections of components."""
 

@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from mesosctl.engine.check import CheckResult, HostView
 from mesosctl.facts import Facts, ListeningPort
 from mesosctl.tasks.common import is_address
-from mesosctl.tasks.component import Port
-from mesosctl.tasks.ports import calls, listening
+from mesosctl.tasks.ports import Port, calls, listening
 
 
 def findings(view: HostView) -> Iterator[CheckResult]:

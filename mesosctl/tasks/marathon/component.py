@@ -9,7 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
-from mesosctl.tasks.component import Component, Folders, Port
+from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.marathon import configuration, service
 from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.master import MasterState
@@ -134,7 +134,6 @@ COMPONENT = Component(
     title="Marathon",
     stage="marathons",
     group="marathon",
-    ports=lambda cluster: [Port(cluster.marathon.port, "Marathon", ("marathon", "port"))],
     folders=lambda cluster: Folders(logs=(cluster.mesos.log_dir,)),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,

@@ -8,7 +8,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks.component import Component, Folders, Port
+from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.tasks.status import Probe
@@ -68,9 +68,6 @@ COMPONENT = Component(
     title="Agents",
     stage="agents",
     group="mesos_agent",
-    ports=lambda cluster: [
-        Port(cluster.mesos.agent.port, "the agent", ("mesos", "agent", "port"), frozenset({Role.MASTER}))
-    ],
     folders=lambda cluster: Folders(data=(cluster.mesos.agent.work_dir,), logs=(cluster.mesos.log_dir,)),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,

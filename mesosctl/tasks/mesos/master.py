@@ -14,7 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
-from mesosctl.tasks.component import Component, Folders, Port
+from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, service, start_scripts
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
 from mesosctl.text import plural
@@ -93,11 +93,6 @@ class Masters:
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [service.master(cluster, host, facts)] if host.has(Role.MASTER) else []
-
-
-def ports(cluster: Cluster) -> list[Port]:
-    callers = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
-    return [Port(cluster.mesos.master.port, "the master", ("mesos", "master", "port"), callers)]
 
 
 def ask(cluster: Cluster, host: Host) -> str:
@@ -198,7 +193,6 @@ COMPONENT = Component(
     title="Masters",
     stage="masters",
     group="mesos_master",
-    ports=ports,
     folders=lambda cluster: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -14,9 +14,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Archive, Directory, Resource
 from mesosctl.tasks.ask import get
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.component import Component, Folders, Port
+from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.monitoring import configuration, services
-from mesosctl.tasks.monitoring.settings import SETTINGS, Monitoring
+from mesosctl.tasks.monitoring.settings import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
 
 QUESTIONS = {
@@ -122,14 +122,6 @@ def address(cluster: Cluster, host: Host) -> str:
     return f"http://{endpoint(host.address, cluster.settings(Monitoring).port)}"
 
 
-def _host_ports(cluster: Cluster) -> Iterator[Port]:
-    its = cluster.settings(Monitoring)
-    # the kernel keeps the first 15 characters of a process' name
-    program = services.EXPORTER.program(its.node_exporter).rpartition("/")[2][:15]
-    path, callers = (Role.MONITORING, "node_port"), frozenset({Role.MONITORING})
-    yield Port(its.node_port, "the node exporter", path, callers, program=program)
-
-
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *(Archive(source=Path(), sha256="", path=software.home) for software in (services.SERVER, services.EXPORTER)),
@@ -143,11 +135,6 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    ports=lambda cluster: [
-        Port(cluster.settings(Monitoring).port, "Prometheus", (Role.MONITORING, "port"), program="prometheus")
-    ],
-    host_ports=_host_ports,
-    callees=frozenset({Role.MASTER, Role.AGENT, Role.MARATHON}),
     folders=lambda cluster: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     memory_mb=lambda cluster: 512,
     log=lambda cluster: "/dev/null",  # the journal has everything
@@ -155,5 +142,4 @@ COMPONENT = Component(
     leftovers=_leftovers,
     probe=Probe(title="Monitoring", key="prometheus", summary_key="monitoring", ask=ask, read=read, judge=judge),
     refusals=services.refusals,
-    settings=SETTINGS,
 )

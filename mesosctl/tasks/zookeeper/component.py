@@ -6,7 +6,7 @@ The verdict is based on each server's own report (`srvr`): it names a mode only 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -16,13 +16,10 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Archive, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.component import Component, Folders, Port
+from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, majority, members
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
-
-PORT_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
-"""Lines of zoo.cfg that open a port, with its purpose."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -88,24 +85,6 @@ class Ensemble:
         if self.verdict in (Verdict.HEALTHY, Verdict.DEGRADED):
             details.append(f"{self.to_lose} more can fail")
         return Description(self.verdict, details, LEVELS.get(self.verdict, "warning"), self.missing)
-
-
-def ports(cluster: Cluster) -> Iterator[Port]:
-    zookeeper = cluster.zookeeper
-    clients = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
-    peers = frozenset({Role.ZOOKEEPER})
-    yield Port(zookeeper.client_port, "ZooKeeper's clients", ("zookeeper", "client_port"), clients)
-    yield Port(zookeeper.peer_port, "ZooKeeper's peers", ("zookeeper", "peer_port"), peers)
-    yield Port(zookeeper.election_port, "ZooKeeper's election", ("zookeeper", "election_port"), peers)
-    if zookeeper.admin_port is not None:
-        yield Port(zookeeper.admin_port, "ZooKeeper's admin server", ("zookeeper", "admin_port"))
-    for name, what in PORT_SETTINGS.items():
-        if is_port(value := zookeeper.settings.get(name, "")):
-            yield Port(int(value), what, ("zookeeper", "settings", name))
-
-
-def is_port(text: str) -> bool:
-    return bool(re.fullmatch(r"[1-9][0-9]{0,4}", text)) and int(text) <= 65535
 
 
 def ask(cluster: Cluster, host: Host) -> str:
@@ -176,7 +155,6 @@ COMPONENT = Component(
     title="ZooKeeper",
     stage="zookeeper",
     group="zookeeper",
-    ports=ports,
     folders=_folders,
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
