@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import Callable
 
+from mesosctl.runtime.executor.exits import exit_of
 from mesosctl.runtime.executor.processes import kill_all, kill_tree, start_time
 
 UNKNOWN_STATUS = -1
@@ -26,17 +26,13 @@ class AdoptedProcesses:
 
         `started` (see `start_time`) tells it from a later process with the same id.
         """
-        try:
-            descriptor = os.pidfd_open(pid)
-        except ProcessLookupError:
-            self._exited(container_id, UNKNOWN_STATUS)
-            return
-        if start_time(pid) != started:
-            os.close(descriptor)
+        exited = exit_of(pid)  # before the comparison, so that both concern the same process
+        if started is None or start_time(pid) != started:
+            exited.cancel()
             self._exited(container_id, UNKNOWN_STATUS)
             return
         self._pids[container_id] = pid
-        asyncio.get_running_loop().add_reader(descriptor, self._ended, container_id, pid, started, descriptor)
+        exited.add_done_callback(lambda _: self._ended(container_id, pid, started))
 
     def destroy(self, container_id: str) -> None:
         """Kill all processes of a container. Does nothing if it has ended."""
@@ -44,12 +40,9 @@ class AdoptedProcesses:
         if pid is not None:
             kill_tree(pid)
 
-    def _ended(self, container_id: str, pid: int, started: int | None, descriptor: int) -> None:
-        loop = asyncio.get_running_loop()
-        loop.remove_reader(descriptor)
-        os.close(descriptor)
+    def _ended(self, container_id: str, pid: int, started: int | None) -> None:
         if not self._over:
-            loop.call_soon(self._clean_up)  # one clean-up for all that end together
+            asyncio.get_running_loop().call_soon(self._clean_up)  # one clean-up for all that end together
         self._over[container_id] = pid, started
 
     def _clean_up(self) -> None:

@@ -8,6 +8,7 @@
 | `docker` | The executor of a task in a container of a Docker engine. |
 | `task_life` | What becomes of one task and what is reported of it; for all executors. `checks` is, too. |
 | `agent_link` | HTTP to the agent. |
+| `processes`, `exits` | Finds and kills processes, and waits for their exit; the agent uses them too. |
 | `fork_server`, `spawn` | Starts executors that are loaded already, and the messages of the agent to it. |
 
 `command_core`, `default_core` and `task_life` decide without I/O.

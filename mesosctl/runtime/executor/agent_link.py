@@ -9,9 +9,9 @@ from __future__ import annotations
 import asyncio
 import os
 import random
-from collections.abc import AsyncGenerator, AsyncIterator, Mapping
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Mapping
 from contextlib import suppress
-from typing import Protocol
+from typing import Any, Protocol
 
 import msgspec
 
@@ -29,6 +29,8 @@ _STDERR = 2
 _BACKOFF_SECONDS = 1.0
 """The longest wait before reconnecting, unless half of the agent's own timeout is shorter: no executor may come back
 too late."""
+_LAST_CALLS_SECONDS = 5.0
+"""How long a crashed executor tries to report its failure. Without that report, the agent still fails its tasks."""
 
 
 class ExecutorCore(Protocol):
@@ -61,6 +63,7 @@ class AgentLink:
         self._backoff_seconds = min(longest / 2, _BACKOFF_SECONDS)
         self._calls: asyncio.Queue[Call] = asyncio.Queue()
         self._done = asyncio.Event()
+        self._running: set[asyncio.Task[None]] = set()
 
     def send(self, call: Call) -> None:
         self._calls.put_nowait(call)
@@ -68,12 +71,51 @@ class AgentLink:
     def stop(self) -> None:
         self._done.set()
 
+    def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Run `work` in the background. Its exception goes to the loop's exception handler, like a callback's."""
+        task = asyncio.create_task(work)
+        self._running.add(task)
+        task.add_done_callback(self._finished)
+        return task
+
+    def _finished(self, task: asyncio.Task[None]) -> None:
+        self._running.discard(task)
+        if not task.cancelled():
+            task.result()
+
     async def serve(self, executor: ExecutorCore) -> None:
         """Run until `stop`."""
-        tasks = [asyncio.create_task(self._listen(executor)), asyncio.create_task(self._speak())]
+        tasks = [self.spawn(self._listen(executor)), self.spawn(self._speak())]
         await self._done.wait()
         for task in tasks:
             task.cancel()
+
+    async def serve_or_fail(self, executor: ExecutorCore, crashed: Callable[[str], list[Call]]) -> None:
+        """Like `serve`, for a program that owns the event loop.
+
+        After an unexpected exception the executor's state cannot be trusted. So this passes the message to `crashed`,
+        makes the calls that it returns, and raises RuntimeError.
+        """
+        errors: list[Exception] = []
+
+        def caught(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+            if "handle" in context and "exception" in context:  # from a callback, not a mere warning of asyncio
+                errors.append(context["exception"])
+                self.stop()
+            else:
+                loop.default_exception_handler(context)
+
+        asyncio.get_running_loop().set_exception_handler(caught)
+        await self.serve(executor)
+        if not errors:
+            return
+        message = f"The executor failed: {type(errors[0]).__name__}: {errors[0]}"
+        connection = AgentConnection(self.endpoint)  # the other one may have been interrupted in a call
+        with suppress(OSError, EOFError, CallRefusedError, ValueError):
+            async with asyncio.timeout(_LAST_CALLS_SECONDS):
+                for call in crashed(message):
+                    await connection.call(encode(call))
+        raise RuntimeError(message) from errors[0]
 
     async def _listen(self, executor: ExecutorCore) -> None:
         """Stay subscribed. A lost agent ends the task at once, or after the recovery timeout of a checkpointed one."""

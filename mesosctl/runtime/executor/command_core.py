@@ -87,6 +87,12 @@ class CommandExecutor:
         self._orphaned = True
         self._shut_down()
 
+    def crashed(self, message: str) -> list[Call]:
+        """Fail the task after an unexpected exception. Returns the calls to make before exiting."""
+        if self._life:
+            self._life.crashed(message)
+        return self._reports.unacknowledged()
+
     def started(
         self, container_status: ContainerStatus | None = None, data: bytes | None = None, labels: Labels | None = None
     ) -> None:

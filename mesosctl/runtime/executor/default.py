@@ -5,10 +5,9 @@ from __future__ import annotations
 import asyncio
 import os
 import uuid
-from collections.abc import AsyncIterator, Coroutine, Mapping
+from collections.abc import AsyncIterator, Mapping
 from contextlib import aclosing, asynccontextmanager, suppress
 from pathlib import Path
-from typing import Any
 
 from msgspec.structs import replace
 
@@ -81,16 +80,15 @@ class DefaultProgram(AgentLink):
         self._sandbox = Path(environment["MESOS_SANDBOX"])
         self._api = AgentApi(self.endpoint)
         self._executor = DefaultExecutor(self.identity, self.shutdown_grace_seconds, LoopClock(), self)
-        self._running: set[asyncio.Task[None]] = set()
 
     def launch(self, container_id: ContainerID, task: TaskInfo) -> None:
-        self._spawn(self._launch(container_id, task))
+        self.spawn(self._launch(container_id, task))
 
     def wait(self, container_id: ContainerID) -> None:
-        self._spawn(self._wait(container_id))
+        self.spawn(self._wait(container_id))
 
     def signal(self, container_id: ContainerID, number: int) -> None:
-        self._spawn(self._signal(container_id, number))
+        self.spawn(self._signal(container_id, number))
 
     def prober(self, container_id: ContainerID) -> LoopProber:
         async def run(command: CommandInfo) -> int:
@@ -99,7 +97,7 @@ class DefaultProgram(AgentLink):
         return LoopProber(run, lambda problem: log(f"A check had no result: {problem}"))
 
     async def run(self) -> None:
-        await self.serve(self._executor)
+        await self.serve_or_fail(self._executor, self._executor.crashed)
 
     async def _launch(self, container_id: ContainerID, task: TaskInfo) -> None:
         launch = Call.LaunchNestedContainer(container_id, task_command(task), task_container(task))
@@ -172,11 +170,6 @@ class DefaultProgram(AgentLink):
         except (ValueError, AgentCallError) as error:
             log(f"{call.type} failed: {error}")
         return True
-
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._running.add(task)
-        task.add_done_callback(self._running.discard)
 
 
 def task_command(task: TaskInfo) -> CommandInfo:

@@ -132,6 +132,12 @@ class DefaultExecutor:
         """The agent is gone for good, or does not know this executor: only it can end the containers."""
         self._effects.stop()
 
+    def crashed(self, message: str) -> list[Call]:
+        """Fail all tasks after an unexpected exception. Returns the calls to make before exiting."""
+        for member in self._members.values():
+            member.life.crashed(message)
+        return self._reports.unacknowledged()
+
     def launched(self, container_id: ContainerID) -> None:
         member = self._by_container[container_id.value]
         member.is_launched = True

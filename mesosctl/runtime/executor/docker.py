@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import os
 import sys
-from collections.abc import Coroutine, Mapping
+from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
 import msgspec
@@ -32,11 +32,13 @@ Json = dict[str, Any]
 class DockerProcess:
     """The container of a command task."""
 
-    def __init__(self, place: ContainerPlace, executor: CommandExecutor) -> None:
+    def __init__(
+        self, place: ContainerPlace, executor: CommandExecutor, spawn: Callable[[Coroutine[Any, Any, None]], object]
+    ) -> None:
         self._place = place
         self._executor = executor
+        self._spawn = spawn
         self.container = DockerContainer(Engine(place.socket), place)
-        self._running: set[asyncio.Task[None]] = set()
 
     def start(self, task: TaskInfo) -> None:
         """Start the container. Raises ValueError if it is not possible as requested. The executor is called with the
@@ -62,11 +64,6 @@ class DockerProcess:
         except EngineError as error:
             log(str(error))
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.get_running_loop().create_task(work)
-        self._running.add(task)
-        task.add_done_callback(self._running.discard)
-
 
 def task_request(place: ContainerPlace, task: TaskInfo) -> Json:
     """Return the body of the create call for a command task. Raises ValueError if the container is not possible as
@@ -86,7 +83,7 @@ class DockerProgram(CommandProgram):
 
     def __init__(self, environment: Mapping[str, str]) -> None:
         super().__init__(environment)
-        self._docker = DockerProcess(_place(environment), self._executor)
+        self._docker = DockerProcess(_place(environment), self._executor, self.spawn)
 
     def start(self, task: TaskInfo) -> None:
         self._docker.start(task)

@@ -57,10 +57,10 @@ def members(*leaders: int) -> set[int]:
         with suppress(OSError):
             if os.getsid(pid) in sessions:
                 found.add(pid)
-    return {pid for pid in found | descendants(*found) if _is_alive(pid)}
+    return {pid for pid in found | descendants(*found) if is_alive(pid)}
 
 
-def _is_alive(pid: int) -> bool:
+def is_alive(pid: int) -> bool:
     """Check that a process is neither a zombie nor gone."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:

@@ -44,7 +44,7 @@ class CommandProgram(AgentLink):
         return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
 
     async def run(self) -> None:
-        await self.serve(self._executor)
+        await self.serve_or_fail(self._executor, self._executor.crashed)
 
 
 async def _run(environment: Mapping[str, str]) -> None:

@@ -12,6 +12,7 @@ import os
 import signal
 import uuid
 from collections.abc import Callable, Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol
 
 import msgspec
@@ -112,6 +113,13 @@ class TaskLife:
         """The command does not run, and its exit status is unknown."""
         self._ended()
         self._update(TaskState.TASK_KILLED if self.is_killed else TaskState.TASK_FAILED, message, reason)
+
+    def crashed(self, message: str) -> None:
+        """The executor cannot continue: kill the command, if there is one, without waiting for its end."""
+        if self.is_alive:
+            with suppress(Exception):  # signalling may be what has failed
+                self._command.signal(signal.SIGKILL)
+            self.lost(message, Reason.REASON_EXECUTOR_TERMINATED)
 
     def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:
         """The command has ended. `status` is that of waitpid(2); `limitation` is the limit that it exceeded, if any."""
@@ -268,6 +276,10 @@ class Reports:
     def acknowledged(self, task_id: str, acknowledged: bytes) -> None:
         self._known.add(task_id)
         self._unacknowledged.pop(acknowledged, None)
+
+    def unacknowledged(self) -> list[Call]:
+        """Return the calls that repeat all unacknowledged statuses."""
+        return [self._call(Call.Type.UPDATE, update=update) for update in self._unacknowledged.values()]
 
     def subscription(self, tasks: Iterable[TaskInfo]) -> Call:
         """Return the call to subscribe with, for the first time or again. `tasks`: all tasks that this executor

@@ -16,6 +16,7 @@ import termios
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 
+from mesosctl.runtime.executor.exits import exit_of
 from mesosctl.runtime.executor.processes import descendants, kill_all, members
 from mesosctl.runtime.executor.user import identity
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, TTYInfo
@@ -43,11 +44,10 @@ class TaskProcess:
         tty = task.container.tty_info if task.container else None
         if tty:
             self._terminal = Terminal(tty, self._user)
-        self._pid = self._spawn(task.command, self._terminal)
+        pid = self._pid = self._spawn(task.command, self._terminal)
         if self._terminal:
             self._terminal.started()
-        descriptor = os.pidfd_open(self._pid)
-        asyncio.get_running_loop().add_reader(descriptor, self._ended, self._pid, descriptor)
+        exit_of(pid).add_done_callback(lambda _: self._ended(pid))
 
     async def run(self, command: CommandInfo) -> int:
         """Run a command next to the task's until it ends, and return its exit code, or 128 plus the signal that ended
@@ -56,15 +56,9 @@ class TaskProcess:
         It is killed with its group if this is cancelled. Raises OSError, ValueError or LookupError.
         """
         pid = self._spawn(command)
-        descriptor = os.pidfd_open(pid)
-        ended = asyncio.Event()
-        loop = asyncio.get_running_loop()
-        loop.add_reader(descriptor, ended.set)
         try:
-            await ended.wait()
+            await exit_of(pid)
         finally:
-            loop.remove_reader(descriptor)
-            os.close(descriptor)
             _signal(pid, signal.SIGKILL)
             _, status = os.waitpid(pid, 0)
         code = os.waitstatus_to_exitcode(status)
@@ -78,7 +72,7 @@ class TaskProcess:
         others = {pid for pid in found if _group(pid) not in (self._pid, None)}
         _signal(self._pid, number)
         for pid in others:
-            with suppress(ProcessLookupError):
+            with suppress(ProcessLookupError, PermissionError):  # it may have changed its user
                 os.kill(pid, number)
 
     def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
@@ -104,9 +98,7 @@ class TaskProcess:
         process.returncode = 0  # reaped elsewhere, not by Popen
         return process.pid
 
-    def _ended(self, pid: int, descriptor: int) -> None:
-        asyncio.get_running_loop().remove_reader(descriptor)
-        os.close(descriptor)
+    def _ended(self, pid: int) -> None:
         _signal(pid, signal.SIGKILL)  # what the command left behind, before its id is free for others
         if self._terminal:
             kill_all(pid)  # a shell at a terminal creates process groups

@@ -28,6 +28,7 @@ from mesosctl.runtime.agent.nested.switchboard import Switchboard
 from mesosctl.runtime.agent.nested.volumes import make_volumes
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.sandbox import open_output
+from mesosctl.runtime.executor.exits import exit_of
 from mesosctl.runtime.executor.processes import kill_all, kill_tree, members, start_time
 from mesosctl.runtime.executor.task_process import command_line, in_session, with_environment
 from mesosctl.runtime.executor.user import identity
@@ -319,16 +320,12 @@ class NestedContainers:
 
     def _watch(self, container: NestedContainer) -> None:
         self._containers[name_of(container.id)] = container
-        descriptor = os.pidfd_open(container.pid)
-        asyncio.get_running_loop().add_reader(descriptor, self._ended, container, descriptor)
+        exit_of(container.pid).add_done_callback(lambda _: self._ended(container))
 
-    def _ended(self, container: NestedContainer, descriptor: int) -> None:
-        loop = asyncio.get_running_loop()
-        loop.remove_reader(descriptor)
-        os.close(descriptor)
+    def _ended(self, container: NestedContainer) -> None:
         self.destroy_within(name_of(container.id))
         if not self._over:
-            loop.call_soon(self._clean_up)  # once for all that end together
+            asyncio.get_running_loop().call_soon(self._clean_up)  # once for all that end together
         self._over.append(container)
 
     def _clean_up(self) -> None:
