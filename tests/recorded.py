@@ -1,4 +1,4 @@
-"""What released versions stored, as `tests/data/formats/record.py` recorded it. One folder for each format."""
+"""What releases stored: a folder for each below `tests/data/formats`, whose README.md tells how it was recorded."""
 
 from __future__ import annotations
 
@@ -8,39 +8,63 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import unquote
 
-FOLDER = Path(__file__).parent / "data/formats/1"
+FOLDER = Path(__file__).parent / "data/formats"
+FIRST = "09bdab1"
 BOOT_ID = "00000000-0000-4000-8000-000000000000"
+PASSPHRASE = "for tests only"
 
 
-def compressed(name: str) -> bytes:
-    return gzip.decompress((FOLDER / name).read_bytes())
+def releases(name: str) -> list[str]:
+    """The releases of which this file was recorded."""
+    having = sorted(path.parent.name for path in FOLDER.glob(f"*/{name}"))
+    assert having, name
+    return having
 
 
-def unpack_checkpoints(work_dir: Path) -> None:
-    """The agent's folder `meta`, as it was when the agent was killed."""
-    content: dict[str, Any] = json.loads(compressed("checkpoints.json.gz"))
-    for name, held in content.items():
-        path = work_dir / "meta" / name
+def content(release: str, name: str) -> bytes:
+    stored = (FOLDER / release / name).read_bytes()
+    return gzip.decompress(stored) if name.endswith(".gz") else stored
+
+
+def copy(release: str, name: str, target: Path) -> Path:
+    target.write_bytes(content(release, name))
+    return target
+
+
+def unpack(release: str, name: str, folder: Path) -> Path:
+    """Write the files and links of a recorded folder."""
+    for relative, held in json.loads(content(release, name)).items():
+        path = folder / relative
         path.parent.mkdir(parents=True, exist_ok=True)
         if isinstance(held, str):
-            path.write_text(held)
+            path.write_text(held, errors="surrogateescape")
         else:
             path.symlink_to(held["link"])
+    return folder
 
 
-def messages() -> list[tuple[str, str]]:
+def messages(release: str) -> list[tuple[str, str]]:
     """What "agent" and "master" said to each other."""
-    content: list[list[str]] = json.loads(compressed("protocol.json.gz"))
-    return [(who, text) for who, text in content]
+    return [(who, text) for who, text in json.loads(content(release, "protocol.json.gz"))]
 
 
-def nodes() -> dict[str, bytes]:
+def nodes(release: str = FIRST) -> dict[str, bytes]:
     """All lasting nodes of ZooKeeper by path, parents first: below `/mesos` and `/marathon`."""
-    content: dict[str, str] = json.loads(compressed("zookeeper.json.gz"))
-    return {path: content[path].encode("latin-1") for path in sorted(content)}
+    texts: dict[str, str] = json.loads(content(release, "zookeeper.json.gz"))
+    return {path: texts[path].encode("latin-1") for path in sorted(texts)}
 
 
-def values_in_zookeeper(path: str) -> dict[str, bytes]:
+def values_in_zookeeper(path: str, release: str = FIRST) -> dict[str, bytes]:
     """The values by key that are stored below a path."""
-    found = ((each.split("/"), value) for each, value in nodes().items() if each.startswith(f"{path}/registry/"))
-    return {unquote(parts[-1]): value for parts, value in found if len(parts) == len(path.split("/")) + 3}
+    below = ((each.split("/"), value) for each, value in nodes(release).items() if each.startswith(f"{path}/registry/"))
+    return {unquote(parts[-1]): value for parts, value in below if len(parts) == len(path.split("/")) + 3}
+
+
+def lost(old: Any, new: Any, path: str = "") -> list[str]:
+    """The places where the plain data `new` lack a key of `old` or have another value. Further keys do no harm."""
+    if isinstance(old, dict) and isinstance(new, dict):
+        missing = [f"{path}.{key}" for key in old if key not in new]
+        return missing + [place for key in old if key in new for place in lost(old[key], new[key], f"{path}.{key}")]
+    if isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
+        return [place for pair in zip(old, new, strict=True) for place in lost(*pair, f"{path}[]")]
+    return [] if old == new else [path]

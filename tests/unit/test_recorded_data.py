@@ -1,8 +1,9 @@
-"""Today's programs open what commit 09bdab1 stored, find everything, and write the same bytes."""
+"""Today's runtime opens what each release stored, finds the same values, and keeps every key when it writes them."""
 
 from __future__ import annotations
 
 import asyncio
+import json
 import zlib
 from pathlib import Path
 from typing import Any
@@ -43,9 +44,33 @@ MARATHONS = {
 }
 
 
-def from_file(folder: Path, name: str) -> dict[str, bytes]:
+@pytest.fixture(params=recorded.releases("master.registry.gz"))
+def release(request: pytest.FixtureRequest) -> str:
+    return str(request.param)
+
+
+def lost(stored: bytes | str, kind: Any) -> list[str]:
+    """What stored JSON would lose if it were read as `kind` and written again."""
+    return recorded.lost(json.loads(stored), json.loads(msgspec.json.encode(msgspec.json.decode(stored, type=kind))))
+
+
+@pytest.mark.parametrize(
+    ("fields", "places"),
+    [
+        ([("name", str), ("port", int | None, None), ("added", int | None, None)], []),
+        ([("name", str)], ["[].port"]),
+        ([("name", str), ("renamed", int | None, None)], ["[].port"]),
+    ],
+    ids=["added", "dropped", "renamed"],
+)
+def test_only_an_added_optional_field_loses_nothing(fields: list[Any], places: list[str]) -> None:
+    changed: Any = msgspec.defstruct("Changed", fields)
+    assert lost(b'[{"name": "a", "port": 1}]', list[changed]) == places
+
+
+def from_file(release: str, folder: Path, name: str) -> dict[str, bytes]:
     """What a storage finds in a recorded file, which it leaves as it is."""
-    content = recorded.compressed(f"{name}.gz")
+    content = recorded.content(release, f"{name}.gz")
     folder.joinpath("registry").write_bytes(content)
 
     async def take_over() -> dict[str, bytes]:
@@ -60,31 +85,29 @@ def from_file(folder: Path, name: str) -> dict[str, bytes]:
 
 
 @pytest.fixture(params=["file", "zookeeper"])
-def registry(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, bytes]:
+def registry(request: pytest.FixtureRequest, release: str, tmp_path: Path) -> dict[str, bytes]:
     if request.param == "zookeeper":
-        return recorded.values_in_zookeeper("/mesos")
-    return from_file(tmp_path, "master.registry")
+        return recorded.values_in_zookeeper("/mesos", release)
+    return from_file(release, tmp_path, "master.registry")
 
 
 @pytest.fixture(params=["file", "zookeeper", "backup"])
-def state(request: pytest.FixtureRequest, tmp_path: Path) -> dict[str, bytes]:
+def state(request: pytest.FixtureRequest, release: str, tmp_path: Path) -> dict[str, bytes]:
     """Marathon's."""
     if request.param == "zookeeper":
-        return recorded.values_in_zookeeper("/marathon")
+        return recorded.values_in_zookeeper("/marathon", release)
     if request.param == "file":
-        return from_file(tmp_path, "marathon.registry")
-    backup = tmp_path / "backup.tar"
-    backup.write_bytes(recorded.compressed("backup.tar.gz"))
-    found = read_backup(str(backup))
+        return from_file(release, tmp_path, "marathon.registry")
+    found = read_backup(str(recorded.copy(release, "backup.tar.gz", tmp_path / "backup.tar")))
     write_backup(str(tmp_path / "again.tar"), found)
-    assert (tmp_path / "again.tar").read_bytes() == backup.read_bytes()
+    assert read_backup(str(tmp_path / "again.tar")) == found
     return found
 
 
-def test_the_masters_registry(registry: dict[str, bytes]) -> None:
+def test_the_master_finds_its_whole_registry(registry: dict[str, bytes]) -> None:
     for key, value in registry.items():
         kind = KINDS[key.partition("/")[0]]
-        assert msgspec.json.encode(msgspec.json.decode(value, type=kind.type)) == value
+        assert not lost(value, kind.type), key
 
     cluster = Cluster(registry)
     state = cluster.master.state
@@ -102,15 +125,12 @@ def test_the_masters_registry(registry: dict[str, bytes]) -> None:
     assert cluster.registry == registry
 
 
-def test_master_and_agent_understand_what_they_are_told() -> None:
-    """And say it in the same words."""
+def test_master_and_agent_understand_what_they_are_told(release: str) -> None:
     kinds = set()
-    for who, text in recorded.messages():
-        message: object = msgspec.json.decode(
-            text, type=agent_protocol.FromAgent if who == "agent" else agent_protocol.ToAgent
-        )
-        assert msgspec.json.encode(message).decode() == text
-        kinds.add(type(message))
+    for who, text in recorded.messages(release):
+        kind: Any = agent_protocol.FromAgent if who == "agent" else agent_protocol.ToAgent
+        assert not lost(text, kind)
+        kinds.add(type(msgspec.json.decode(text, type=kind)))
     assert {
         agent_protocol.Register,
         agent_protocol.Registered,
@@ -119,10 +139,10 @@ def test_master_and_agent_understand_what_they_are_told() -> None:
     } < kinds
 
 
-def test_an_upgraded_master_knows_the_tasks_of_an_agent_that_is_not(tmp_path: Path) -> None:
-    registers = [text for who, text in recorded.messages() if who == "agent" and '"type":"Register"' in text]
+def test_an_upgraded_master_knows_the_tasks_of_an_agent_that_is_not(release: str, tmp_path: Path) -> None:
+    registers = [text for who, text in recorded.messages(release) if who == "agent" and '"type":"Register"' in text]
     register = msgspec.json.decode(registers[-1], type=agent_protocol.Register)
-    cluster = Cluster(from_file(tmp_path, "master.registry"))
+    cluster = Cluster(from_file(release, tmp_path, "master.registry"))
     cluster.master.register_agent("a1", "127.0.0.1", register)
     registered, *_ = cluster.told["a1"]
     assert isinstance(registered, agent_protocol.Registered)
@@ -140,12 +160,12 @@ def kind_of(key: str) -> Any:
     return MARATHONS[prefix]
 
 
-def test_marathons_state(state: dict[str, bytes]) -> None:
-    def text(value: bytes) -> bytes:
-        return zlib.decompress(value[1:]) if value.startswith(b"z") else value
+def test_marathon_keeps_every_key_of_its_state(state: dict[str, bytes]) -> None:
+    def plain(value: bytes) -> Any:
+        return json.loads(zlib.decompress(value[1:]) if value.startswith(b"z") else value)
 
     for key, value in state.items():
-        assert text(records.write(records.read(value, kind_of(key)))) == text(value), key
+        assert not recorded.lost(plain(value), plain(records.write(records.read(value, kind_of(key))))), key
     assert {f"{key.partition(':')[0]}:" for key in state if ":" in key} == {
         *(key for key in MARATHONS if ":" in key),
         records.APP,
@@ -154,8 +174,8 @@ def test_marathons_state(state: dict[str, bytes]) -> None:
     assert any(value.startswith(b"z") for value in state.values())
 
 
-def test_marathon_serves_what_was_stored(tmp_path: Path) -> None:
-    from_file(tmp_path, "marathon.registry")
+def test_marathon_serves_what_was_stored(release: str, tmp_path: Path) -> None:
+    from_file(release, tmp_path, "marathon.registry")
 
     async def check() -> None:
         storage = FileStorage(str(tmp_path))
@@ -198,8 +218,8 @@ CHECKPOINTS: dict[str, Any] = {
 }
 
 
-def test_an_agents_checkpoints(tmp_path: Path) -> None:
-    recorded.unpack_checkpoints(tmp_path)
+def test_an_agent_recovers_all_of_its_checkpoints(release: str, tmp_path: Path) -> None:
+    recorded.unpack(release, "checkpoints.json.gz", tmp_path / "meta")
     found: RecoveredState = find(str(tmp_path), strict=True, boot_id=recorded.BOOT_ID)
     assert (found.rebooted, found.errors, found.starts) == (False, 0, 1)
     assert found.info is not None
@@ -229,11 +249,10 @@ def test_an_agents_checkpoints(tmp_path: Path) -> None:
     written = 0
     for path in tmp_path.rglob("*"):
         if path.is_file() and path.name in CHECKPOINTS:
-            decoder = msgspec.json.Decoder(CHECKPOINTS[path.name])
             for line in path.read_bytes().splitlines():
-                assert msgspec.json.encode(decoder.decode(line)) == line
+                assert not lost(line, CHECKPOINTS[path.name]), path
                 written += 1
         elif path.suffix == ".json":
-            assert msgspec.json.encode(msgspec.json.decode(path.read_bytes(), type=Kept)) == path.read_bytes()
+            assert not lost(path.read_bytes(), Kept), path
     assert written > 50
     assert (tmp_path / "meta/starts").read_text() == "2"

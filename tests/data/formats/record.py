@@ -1,11 +1,7 @@
-"""Records what a release stores, as the files beside this one, for the tests that open them.
+"""Records what a release's runtime stores. README.md says how to run it.
 
-    git worktree add /tmp/release COMMIT
-    cd /tmp/release && PYTHONPATH=. python PATH/tests/data/formats/record.py files /tmp/site OUTPUT
-
-runs that release's master, agents and Marathon on loopback in the folder `/tmp/site` (`zookeeper` in place of `files`:
-with a ZooKeeper server), lets them do a bit of everything that is stored, ends them without a warning as a loss of
-power would, and writes what they left to `OUTPUT`, with what master and agent said to each other.
+It runs master, agents and Marathon on loopback, lets them do a bit of everything that is stored, ends them without a
+warning as a loss of power would, and saves what they left, with what master and agent said to each other.
 """
 
 from __future__ import annotations
@@ -251,6 +247,7 @@ def record(kind: str, folder: Path, output: Path) -> None:
     marathon.until(lambda: marathon.get("/v2/info").json["frameworkId"])
     programs.kill("agent")
     checkpoints = files(folder / "agent/meta")
+    checkpoints.pop("reserve", None)  # megabytes of blanks that keep space free on the disk
     programs.wait(lambda: not any(each["active"] for each in programs.state()["slaves"]))
     start_agent(programs, tap)
     marathon.kill()
@@ -313,7 +310,9 @@ def nodes(server: ZooKeeper) -> dict[str, str]:
 def files(folder: Path) -> dict[str, str | dict[str, str]]:
     """What is in a folder: text, or where a link leads to."""
     return {
-        str(path.relative_to(folder)): {"link": os.readlink(path)} if path.is_symlink() else path.read_text()
+        str(path.relative_to(folder)): (
+            {"link": os.readlink(path)} if path.is_symlink() else path.read_text(errors="surrogateescape")
+        )
         for path in sorted(folder.rglob("*"))
         if path.is_symlink() or path.is_file()
     }
