@@ -1,6 +1,6 @@
 """Encrypted files: a passphrase opens them, and one that was cut off or changed is refused whole.
 
-    mesosctl-backup {"format": 1, "release": "0.2.0", "size": 4711, "salt": "…", "check": "…"}
+    mesosctl-backup {"format": 1, "release": "0.3.0", "size": 4711, "salt": "…", "check": "…"}
     4711 bytes
 
 scrypt (RFC 7914) makes two keys from the passphrase and the salt: `check` is an HMAC of the salt with one of them,
