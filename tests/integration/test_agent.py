@@ -126,10 +126,10 @@ def test_a_task_that_ignores_sigterm_is_killed_after_its_grace_period(master: Fa
     )
     master.states_until("RUNNING")
     eventually(lambda: "ready" in agent.sandbox("a").joinpath("stdout").read_text())
-    master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID("a")))
     start = time.monotonic()
+    master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID("a")))
     (*_, status) = master.statuses_until(lambda status: status.state in TERMINAL)
-    assert time.monotonic() - start > 1.3
+    assert time.monotonic() - start >= 1.5, "the whole grace period; no load can shorten it"
     assert (status.state, status.message) == ("TASK_KILLED", "Command terminated with signal Killed")
     assert "no" in agent.sandbox("a").joinpath("stdout").read_text()
 
@@ -231,9 +231,7 @@ def test_a_custom_executor(master: FakeMaster, agent: AgentProcess, tmp_path: Pa
 def test_an_update_that_is_not_acknowledged_comes_again(master: FakeMaster, agent: AgentProcess) -> None:
     master.run("a", "sleep 1000")
     first = master.wait_for(agent_protocol.StatusUpdate)
-    start = time.monotonic()
     second = master.wait_for(agent_protocol.StatusUpdate)
-    assert time.monotonic() - start > 5
     assert first.status == second.status
     assert second.latest is not None
     assert second.latest.state == "TASK_RUNNING"

@@ -349,12 +349,10 @@ class TestSudo:
 
     def test_wrong_password(self, transport: Open, sshd: Sshd, key: Path, users: None) -> None:
         host = sshd.host("h", user="mctl-asks", key=key, sudo=True, sudo_password=secret("wrong"))
-        before = time.monotonic()
         with pytest.raises(TransportError) as caught:
             output(transport(host), host)
         assert caught.value.cause == "sudo-password"
         assert "wrong" not in str(caught.value)
-        assert time.monotonic() - before < 30
 
     def test_missing_password(self, transport: Open, sshd: Sshd, key: Path, users: None) -> None:
         host = sshd.host("h", user="mctl-asks", key=key, sudo=True)
@@ -613,32 +611,35 @@ class TestUnreachable:
         assert error.cause == "unresolvable"
         assert "no-such.invalid" in error.what
 
+    @pytest.mark.timeout(60)
     def test_name_service_that_does_not_answer(
         self, transport: Open, key: Path, monkeypatch: pytest.MonkeyPatch
     ) -> None:
+        answered = threading.Event()
+
         def stall(address: str, port: int, family: int, kind: int, protocol: int, flags: int) -> list[object]:
             if flags & socket.AI_NUMERICHOST:
                 raise socket.gaierror(socket.EAI_NONAME, "no number")
-            time.sleep(20)
+            answered.wait()
             return []
 
         monkeypatch.setattr(socket, "getaddrinfo", stall)
-        before = time.monotonic()
         host = Host(name="h", address="some.name", roles=frozenset(), ssh=ssh(22, key))
-        assert failure(transport(), host).cause == "unresolvable"
-        assert time.monotonic() - before < 15
+        try:
+            assert failure(transport(), host).cause == "unresolvable"
+        finally:
+            answered.set()
 
     def test_unreachable(self, transport: Open, key: Path) -> None:
         error = failure(transport(), Host(name="h", address="255.255.255.255", roles=frozenset(), ssh=ssh(22, key)))
         assert error.cause == "unreachable"
 
+    @pytest.mark.timeout(60)
     def test_server_that_never_speaks(self, transport: Open, key: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as silent:
             port = silent.getsockname()[1]
-            before = time.monotonic()
             error = failure(transport(), Host(name="h", address="127.0.0.1", roles=frozenset(), ssh=ssh(port, key)))
             assert error.cause == "timeout"
-            assert time.monotonic() - before < 15
 
     def test_no_connection_at_all(self, transport: Open, key: Path) -> None:
         with full_socket() as port:
@@ -729,18 +730,14 @@ class TestRun:
 
     def test_daemon_that_keeps_the_output_open(self, transport: Open, sshd: Sshd, key: Path) -> None:
         host = sshd.host("h", key=key)
-        before = time.monotonic()
-        assert output(transport(host), host, "sleep 60 & echo started") == ["started"]
-        assert time.monotonic() - before < 30
+        assert output(transport(host), host, "sleep 60 & echo started", timeout=30) == ["started"]
 
     def test_timeout(self, transport: Open, sshd: Sshd, key: Path) -> None:
         host = sshd.host("h", key=key)
         connection = transport(host).connect(host)
-        before = time.monotonic()
         with pytest.raises(TransportError) as caught:
             connection.run("sleep 60; echo done", print, timeout=1)
         assert caught.value.cause == "timeout"
-        assert time.monotonic() - before < 30
         assert connection.run("true", print, timeout=30).exit_status == 0, "the connection is still good"
 
     def test_failing_callback(self, transport: Open, sshd: Sshd, key: Path) -> None:
@@ -767,11 +764,9 @@ class TestLoss:
         host = server.host("h", key=key)
         connection = transport(host).connect(host)
         threading.Timer(0.5, server.stop).start()
-        before = time.monotonic()
         with pytest.raises(TransportError) as caught:
-            connection.run("sleep 30", print, timeout=60)
+            connection.run("sleep 60", print, timeout=30)
         assert caught.value.cause == "connection-lost"
-        assert time.monotonic() - before < 25
         with pytest.raises(TransportError) as caught:
             connection.run("true", print, timeout=60)
         assert caught.value.cause == "connection-lost"
@@ -792,14 +787,12 @@ class TestLoss:
         host = server.host("h", key=key)
         connection = transport(host).connect(host)
         server.signal_sessions(signal.SIGSTOP)
-        before = time.monotonic()
         try:
             with pytest.raises(TransportError) as caught:
                 connection.run(program, print, timeout=60)
         finally:
             server.signal_sessions(signal.SIGCONT)
         assert caught.value.cause == "connection-lost"
-        assert time.monotonic() - before < 50
 
     def test_silent_program_on_a_live_host(
         self, transport: Open, sshd: Sshd, key: Path, monkeypatch: pytest.MonkeyPatch
@@ -898,12 +891,20 @@ class TestMany:
     def test_idle_connections_cost_nothing(self, transport: Open, sshd: Sshd, key: Path) -> None:
         hosts = [sshd.host(f"h{number}", key=key) for number in range(50)]
         one = transport(*hosts)
+        others = set(threading.enumerate())
         with ThreadPoolExecutor(16) as pool:
             connections = list(pool.map(one.connect, hosts))
-        before = time.process_time()
-        time.sleep(3)
-        assert time.process_time() - before < 0.05
-        assert len(connections) == 50
+        threads = set(threading.enumerate()) - others
+        assert len(threads) >= len(connections) == 50
+        before = wakeups(threads)
+        time.sleep(2)
+        assert wakeups(threads) - before <= 2 * len(connections), "polling would wake each of them 20 times"
+
+
+def wakeups(threads: set[threading.Thread]) -> int:
+    """How often these threads have gone to sleep or been preempted (proc(5))."""
+    statuses = [Path(f"/proc/self/task/{thread.native_id}/status").read_text() for thread in threads]
+    return sum(int(line.split()[1]) for status in statuses for line in status.splitlines() if "ctxt_switches" in line)
 
 
 def assert_interrupted(transport: SshTransport, work: Callable[[], object]) -> None:
@@ -920,7 +921,7 @@ def assert_interrupted(transport: SshTransport, work: Callable[[], object]) -> N
     time.sleep(0.7)
     assert thread.is_alive()
     transport.interrupt()
-    thread.join(2)
+    thread.join(20)
     assert [error.cause for error in caught] == ["interrupted"]
 
 

@@ -14,6 +14,7 @@ from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.settings.problem import InvalidInventory, Problem, Severity
 from mesosctl.settings.secrets import masks
+from tests.calls import calls
 
 KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGWpZ8lVAq6Rv+xgLaDqf2ZPlKcrYwwFLWxkNQ3ZJ8oL"
 OTHER_KEY = KEY[:-4] + "AAAA"
@@ -332,17 +333,17 @@ def test_long_lines_are_cut_around_the_caret() -> None:
     assert shown[pointer.index("^")] == "!"
 
 
-def test_a_large_inventory_is_read_quickly() -> None:
-    import time
+def test_reading_an_inventory_takes_work_in_proportion_to_its_hosts() -> None:
+    def read(count: int) -> None:
+        hosts = "".join(
+            f"  n{n}: {{address: 10.{n // 250}.{n % 250}.1, roles: [agent], "
+            f"host_keys: ['{KEY}'], attributes: {{rack: r{n}}}}}\n"
+            for n in range(count)
+        )
+        assert len(cluster(f"name: demo\nhosts:\n  m: {{roles: [master]}}\n{hosts}").hosts) == count + 1
 
-    hosts = "".join(
-        f"  n{n}: {{address: 10.{n // 250}.{n % 250}.1, roles: [agent], "
-        f"host_keys: ['{KEY}'], attributes: {{rack: r{n}}}}}\n"
-        for n in range(2000)
-    )
-    started = time.process_time()
-    assert len(cluster(f"name: demo\nhosts:\n  m: {{roles: [master]}}\n{hosts}").hosts) == 2001
-    assert time.process_time() - started < 4
+    read(1)  # imports
+    assert calls(lambda: read(1000)) < 11 * calls(lambda: read(100))
 
 
 def test_a_file_name_that_no_file_can_have() -> None:

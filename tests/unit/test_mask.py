@@ -6,7 +6,6 @@ import difflib
 import functools
 import json
 import textwrap
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -150,10 +149,9 @@ def test_certificates_and_public_keys_stay(mask: Mask) -> None:
 
 
 @pytest.mark.parametrize("text", ["-" * 50_000, "--secret" * 5_000, "http://a:b" * 5_000, "\\" * 50_000])
-def test_long_lines_take_no_long_time(mask: Mask, text: str) -> None:
-    started = time.process_time()
-    mask(text)
-    assert time.process_time() - started < 5
+@pytest.mark.timeout(20)
+def test_long_lines_do_not_hang_the_patterns(mask: Mask, text: str) -> None:
+    assert mask(text).startswith(text[:7])
 
 
 def test_the_audit_log_has_no_password_of_a_command(

@@ -12,7 +12,6 @@ import importlib
 import os
 import shutil
 import subprocess
-import time
 from pathlib import Path
 
 import pytest
@@ -27,6 +26,7 @@ from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import Block, FileReverted, Resource, ServiceRemoved
 from mesosctl.tasks import STAGES, rendered, resources_of
 from mesosctl.tasks.mesos.python import platform_of
+from tests.calls import calls
 from tests.unit.expected_files import UPDATE
 
 GOLDEN = Path(__file__).parent / "golden"
@@ -290,14 +290,15 @@ def test_a_text_that_names_every_host_is_made_once() -> None:
         assert cluster.hosts[-1].address not in file.content, file.path
 
 
-def test_tasks_are_quick() -> None:
+def test_the_resources_of_a_host_take_little_work() -> None:
     """A hundred hosts must not cost seconds before the first is contacted."""
     cluster = load("guide")
     many = tuple(dataclasses.replace(cluster.hosts[4], name=f"n{i}", address=f"10.0.1.{i}") for i in range(95))
     cluster = dataclasses.replace(cluster, hosts=(*cluster.hosts, *many))
     facts = assumed("debian")
-    started = time.process_time()
-    for host in cluster.hosts:
-        for stage in STAGES:
-            resources_of(stage, cluster, host, facts)
-    assert time.process_time() - started < 3.0
+
+    def render() -> object:
+        return [resources_of(stage, cluster, host, facts) for host in cluster.hosts for stage in STAGES]
+
+    render()  # compiles the templates
+    assert calls(render) / len(cluster.hosts) < 2000
