@@ -41,7 +41,7 @@ class Marathon:
         self._command = [
             *(sys.executable, "-m", "mesosctl.runtime.marathon", "--master", master, "--zk", store),
             *("--http_address", "127.0.0.1", "--http_port", str(self.port), "--hostname", "127.0.0.1"),
-            *("--zk_session_timeout", str(int(session_seconds * 1000)), "--min_revive_offers_interval", "100"),
+            *("--zk_session_timeout", str(int(session_seconds * 1000))),
         ]
         self._process: subprocess.Popen[bytes] | None = None
 

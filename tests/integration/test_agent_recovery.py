@@ -30,7 +30,7 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.resources import Resources
 from tests.integration.agent import TERMINAL, AgentProcess, eventually, processes_of
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
-from tests.integration.test_isolation import ROOT, groups, needs_cgroups
+from tests.integration.test_isolation import ROOT, groups, needs_cgroups, remove_groups
 
 CHECKPOINTED = msgspec.structs.replace(FRAMEWORK, checkpoint=True)
 Reason = TaskStatus.Reason
@@ -319,10 +319,11 @@ def test_a_full_disk_without_a_reserve(small_disk: Path, site: Site) -> None:
 
 
 @needs_cgroups
-def test_changed_isolation(site: Site) -> None:
+def test_changed_isolation(site: Site, request: pytest.FixtureRequest) -> None:
     """Tasks live on under an agent that would start them otherwise, and end with all their processes."""
     plain, held = "--isolation=posix", "--isolation=cgroups/all,namespaces/pid"
     root = f"--cgroups_root={ROOT}"
+    request.addfinalizer(remove_groups)
     site.start(plain, root)
     site.running("a", f"{SLEEP}53 & {SLEEP}53")
     site.kill()

@@ -47,6 +47,11 @@ def groups() -> list[Path]:
     return [group for path in found for group in path.glob(f"{ROOT}/*/*") if group.is_dir()]
 
 
+def remove_groups() -> None:
+    for path in {hierarchy.path / ROOT for hierarchy in host_hierarchies(CGROUPS).values()}:
+        subprocess.run(["find", str(path), "-depth", "-type", "d", "-delete"], check=False, capture_output=True)
+
+
 GREEDY = "x = bytearray(300 << 20); print('survived')"
 
 
@@ -90,8 +95,7 @@ def test_cgroups(master: FakeMaster, tmp_path: Path) -> None:
             assert ended(master).state == "TASK_KILLED"
             eventually(lambda: not groups())
     finally:
-        for path in {hierarchy.path / ROOT for hierarchy in host_hierarchies(CGROUPS).values()}:
-            subprocess.run(["find", str(path), "-depth", "-type", "d", "-delete"], check=False, capture_output=True)
+        remove_groups()
 
 
 LIMITS = {"cpu.shares": "614", "cpu.cfs_quota_us": "60000", "memory.limit_in_bytes": str(96 << 20)}

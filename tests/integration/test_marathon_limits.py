@@ -16,8 +16,8 @@ LARGE = {**APP, "id": "/large", "labels": {"noise": random.Random(1).randbytes(1
 
 @pytest.fixture
 def marathon(zookeeper: ZooKeeper, tmp_path: Path) -> Marathon:
-    """It has no master."""
-    return Marathon(tmp_path, "127.0.0.1:1", zookeeper.url(tmp_path.name), session_seconds=30)
+    """It has no master. After it has ended, the next one leads once the session has expired."""
+    return Marathon(tmp_path, "127.0.0.1:1", zookeeper.url(tmp_path.name), session_seconds=8)
 
 
 def test_a_large_app_is_refused_and_the_next_is_stored(marathon: Marathon) -> None:

@@ -378,7 +378,7 @@ def test_it_is_in_the_control_groups_of_its_parent(run: Any) -> None:
     mounted = host_hierarchies("/")
     if "pids" not in mounted:
         pytest.fail("this host has no controller for pids")
-    group = mounted["pids"].path / f"mesosctl-test-{os.getpid()}"
+    group = mounted["pids"].path / f"mesosctl-nested-{os.getpid()}"
     group.mkdir()
 
     async def test(site: Site) -> None:
