@@ -23,3 +23,25 @@ vagrant:
     paths: [report.xml]
     reports:
       junit: report.xml
+
+# The test suite (CONTRIBUTING.md). It needs a runner with the shell executor, as root on Debian 12, with the tag debian-12.
+.suite:
+  tags: [debian-12]
+  variables:
+    GIT_DEPTH: "0" # the tests upgrade from the last release
+
+tests:
+  extends: .suite
+  rules:
+    - if: $CI_PIPELINE_SOURCE != "schedule"
+  script:
+    - .ci/run
+
+# GitLab keeps schedules outside this file: add a nightly one under Build > Pipeline schedules.
+slow-tests:
+  extends: .suite
+  timeout: 4h
+  rules:
+    - if: $CI_PIPELINE_SOURCE == "schedule"
+  script:
+    - make test-slow

@@ -2,9 +2,10 @@
 VENV := .venv
 BIN := $(VENV)/bin
 LAB := demo
-TESTS := tests/unit tests/integration tests/cluster tests/bench
+PYTEST := $(BIN)/pytest --durations=15
+FOR_HOSTS := chromium vagrant
 
-.PHONY: demo demo-down unit test test-slow fuzz lint bench bench-runtime chaos clean
+.PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint bench bench-runtime chaos clean
 
 demo: $(VENV)/.ready system  ## Five local hosts, bootstrapped to a running cluster with the guide's nginx app on it
 	$(BIN)/mesosctl lab up --name $(LAB) --hosts 5 --inventory $(LAB).yaml
@@ -20,19 +21,23 @@ demo-down: $(VENV)/.ready
 	rm -f $(LAB).yaml
 
 unit: $(VENV)/.dev  ## What needs neither root nor hosts
-	$(BIN)/pytest -n auto -m 'not slow' tests/unit
+	$(PYTEST) -n auto --exitfirst -m 'not slow' tests/unit
 
-test: $(VENV)/.ready system lint  ## Everything, real hosts included
-	@# where PYTHONDONTWRITEBYTECODE is set, each of the hundreds of programs that tests start would compile its modules
+# These tests mostly wait for other programs, so there are more workers than cores.
+test: system lint compiled unit  ## Lint, types, unit tests, the runtime on loopback, and the README's cluster
+	$(PYTEST) -n 4 -m 'not hosts and not slow' --ignore tests/unit
+
+test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
+	sh tests/install-system-packages.sh $(FOR_HOSTS)
+	$(PYTEST) -n 2 -m 'hosts and not slow' --ignore tests/unit
+
+test-slow: system compiled  ## Everything else: matrices, Molecule, the benchmarks' code, hosts with their own kernel
+	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf rpm user-mode-linux
+	$(PYTEST) -n 2 -m slow
+
+# Where PYTHONDONTWRITEBYTECODE is set, each of the hundreds of programs that tests start would compile its modules.
+compiled: $(VENV)/.ready
 	$(BIN)/python -m compileall -q mesosctl tests
-	$(BIN)/pytest -n 3 -m 'not slow' $(TESTS) || { [ $$? -eq 1 ] && $(BIN)/python -m tests.again; }
-
-test-slow: test  ## And what takes long: the Molecule scenarios of all roles, full matrices, hosts with a kernel of their own
-	for role in roles/*/molecule; do (cd $$role/.. && LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH molecule test --all) || exit 1; done
-	sh tests/install-system-packages.sh createrepo-c dnf rpm
-	$(BIN)/pytest -n 3 -m slow $(TESTS)
-	sh tests/install-system-packages.sh user-mode-linux
-	$(BIN)/pytest tests/machines
 
 fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each time
 	MESOSCTL_TESTS_BY_CHANCE=1 $(BIN)/pytest tests/unit

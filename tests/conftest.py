@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import signal
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 
@@ -15,7 +16,7 @@ try:
     import hypothesis
     import jsonschema  # noqa: F401
 
-    from tests.workers import LONG, Groups, group_of, is_right
+    from tests.scheduling import Groups, assign_tier, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
@@ -27,14 +28,22 @@ hypothesis.settings.load_profile("mesosctl")
 LabFactory = Callable[[str, int, ImageKind], Lab]
 
 
+def pytest_configure() -> None:
+    """Programs that tests interrupt must not inherit an ignored signal from a run in the background or under nohup.
+
+    A handler that does nothing protects this process just as well, and is not inherited.
+    """
+    for number in (signal.SIGINT, signal.SIGQUIT, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_IGN:
+            signal.signal(number, lambda *_: None)
+
+
+@pytest.hookimpl(tryfirst=True)  # before -m selects by the marks
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """In the order in which xdist is to give them to its workers."""
     for item in items:
-        if not is_right(item.path, set(getattr(item, "fixturenames", ()))):
-            raise pytest.UsageError(f"{item.path} is in the wrong group: tests/workers.py has to name it")
+        assign_tier(item)
     if "PYTEST_XDIST_WORKER" in os.environ:
-        turns = {group: turn for turn, group in enumerate(LONG)}
-        items.sort(key=lambda item: turns.get(group_of(item.path), len(LONG)))
+        items.sort(key=turn)
 
 
 @pytest.hookimpl(optionalhook=True)

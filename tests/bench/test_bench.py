@@ -29,6 +29,8 @@ from tests.bench.compared_tools import CONTENDERS
 from tests.bench.measure import measure
 from tests.bench.targets import Targets, is_possible
 
+pytestmark = pytest.mark.slow
+
 needs_root = pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")
 
 

@@ -13,8 +13,7 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -28,7 +27,7 @@ from mesosctl.lab import ImageKind, Lab
 from tests.chaos.steps import until
 from tests.chaos.traffic import Traffic
 from tests.cluster.conftest import Cluster
-from tests.cluster.labs import cluster_on
+from tests.cluster.labs import cluster_on, released
 
 FULL = "zookeeper master marathon"
 ROLES = {"h1": FULL, "h2": FULL, "h3": FULL, "h4": "agent", "h5": "agent", "h6": "agent"}
@@ -66,15 +65,7 @@ class Row:
 
 def roles_of(**changes: str) -> Callable[[Cluster], None]:
     """Give hosts of the inventory other roles."""
-
-    def change(document: dict[str, Any]) -> None:
-        for host, roles in changes.items():
-            document["hosts"][host]["roles"] = roles.split()
-            document["hosts"][host].pop("zookeeper_id", None)
-            if "zookeeper" in roles:
-                document["hosts"][host]["zookeeper_id"] = int(host[1:])
-
-    return lambda cluster: cluster.edit(change)
+    return lambda cluster: cluster.assign(**changes)
 
 
 def rows(cluster: Cluster, passphrase: Path, saved: Path, busy: str) -> list[Row]:
@@ -162,33 +153,6 @@ def measure(cluster: Cluster, row: Row, watch: Watch) -> str:
     )
 
 
-@contextmanager
-def code_of(revision: str) -> Iterator[str]:
-    """A folder with the package as it was at a Git revision."""
-    with tempfile.TemporaryDirectory() as folder:
-        archive = subprocess.run(["git", "archive", revision, "mesosctl"], check=True, stdout=subprocess.PIPE).stdout
-        subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-        yield folder
-
-
-def set_up(cluster: Cluster, revision: str | None) -> None:
-    """A cluster that runs."""
-    if not revision:
-        cluster.mesosctl("bootstrap", "--yes")
-        cluster.mesosctl("start-cluster")
-        return
-    with code_of(revision) as folder:
-        environment = {**cluster.environment(), "PYTHONPATH": folder}
-        for command in (["bootstrap", "--yes"], ["start-cluster"]):
-            subprocess.run(
-                [sys.executable, "-m", "mesosctl", *command],
-                env=environment,
-                cwd=folder,
-                check=True,
-                stdout=subprocess.DEVNULL,
-            )
-
-
 def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> int:
     cluster = cluster_on(made, ROLES, folder / "inventory.yaml")
     cluster.edit(lambda document: document["hosts"].pop(SPARE))
@@ -197,7 +161,9 @@ def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> i
     passphrase = folder / "passphrase"
     passphrase.write_text("correct horse battery\n")
     passphrase.chmod(0o600)
-    set_up(cluster, revision)
+    installer = released(cluster, revision, folder) if revision else cluster
+    installer.mesosctl("bootstrap", "--yes")
+    installer.mesosctl("start-cluster")
     Site(inventory=str(cluster.inventory)).marathon.create(APP)
     traffic = Traffic({}, {host.name: host.address for host in made.hosts}, str(APP["id"]))
     watch = Watch(cluster, traffic)

@@ -43,12 +43,15 @@ class Cluster:
 
     lab: Lab
     inventory: Path
+    code: Path | None = None
+    """A folder with another version of the package, to run in place of the installed one."""
 
     def mesosctl(self, *arguments: str, expect: int = 0, timeout: float = 900) -> subprocess.CompletedProcess[str]:
         """Run a command on this cluster; `expect` is the exit code that it must end with."""
         done = subprocess.run(
             [sys.executable, "-m", "mesosctl", *arguments],
             env=self.environment(),
+            cwd=self.code,
             capture_output=True,
             text=True,
             timeout=timeout,
@@ -107,6 +110,19 @@ class Cluster:
         document = yaml.safe_load(self.inventory.read_text())
         change(document)
         self.inventory.write_text(yaml.safe_dump(document, sort_keys=False))
+
+    def assign(self, **roles: str) -> None:
+        """Give hosts of the inventory other roles, separated by spaces. A ZooKeeper's id is its host's number."""
+
+        def change(document: dict[str, Any]) -> None:
+            for name, words in roles.items():
+                host = document["hosts"][name]
+                host["roles"] = words.split()
+                host.pop("zookeeper_id", None)
+                if "zookeeper" in host["roles"]:
+                    host["zookeeper_id"] = int(name[1:])
+
+        self.edit(change)
 
     def sh(self, host: str, script: str) -> str:
         """The output of a script on a host, without SSH."""
@@ -172,7 +188,7 @@ def eventually(holds: Callable[[], bool], seconds: float = 60) -> None:
 
 @pytest.fixture(scope="session")
 def untouched(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Five hosts that nothing was done to yet. Modules that use them have to be named in tests/workers.py."""
+    """Five hosts that nothing was done to yet."""
     with temporary_lab("five", 5, ImageKind.BAKED) as lab:
         cluster = Cluster(lab, tmp_path_factory.mktemp("cluster") / "inventory.yaml")
         cluster.inventory.write_text(lab.inventory_text())

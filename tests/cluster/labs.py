@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 from pathlib import Path
-from typing import Any
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab
@@ -29,15 +30,28 @@ def cluster_on(made: Lab, roles: dict[str, str], inventory: Path) -> Cluster:
     """The hosts of a lab with these roles, in an inventory that is written now; nothing is done to them yet."""
     cluster = Cluster(made, inventory)
     cluster.inventory.write_text(made.inventory_text())
-
-    def assign(document: dict[str, Any]) -> None:
-        for host, words in roles.items():
-            document["hosts"][host]["roles"] = words.split()
-            if "zookeeper" not in words:
-                document["hosts"][host].pop("zookeeper_id", None)
-
-    cluster.edit(assign)
+    cluster.assign(**roles)
     return cluster
+
+
+def initialized(made: Lab, roles: dict[str, str], inventory: Path, *options: str) -> Cluster:
+    """These hosts of a lab in the inventory that `mesosctl init` writes, which is secured unless `options` say no."""
+    cluster = Cluster(made, inventory)
+    hosts = [f"{name}={made.host(name).address}" for name in roles]
+    cluster.mesosctl("init", "--name", made.name, "--output", str(inventory), *options, *hosts)
+    cluster.edit(lambda document: document["ssh"].update(key=str(made.key)))
+    cluster.assign(**roles)
+    cluster.mesosctl("hosts", "trust", "--yes")
+    return cluster
+
+
+def released(cluster: Cluster, revision: str, folder: Path) -> Cluster:
+    """The same cluster, operated with mesosctl as it was at a Git revision."""
+    code = folder / revision
+    code.mkdir()
+    archive = subprocess.check_output(["git", "archive", revision, "mesosctl"], cwd=Path(__file__).parents[2])
+    subprocess.run(["tar", "-x", "-C", code], input=archive, check=True)
+    return replace(cluster, code=code)
 
 
 def leftovers(cluster: Cluster, host: str) -> list[str]:

@@ -13,13 +13,16 @@ import subprocess
 import sysconfig
 import venv
 import xml.etree.ElementTree as Xml
+from collections.abc import Iterator
 from pathlib import Path
+
+import pytest
 
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
 from tests.cluster.conftest import eventually, page
-from tests.conftest import LabFactory
+from tests.conftest import temporary_lab
 
 ROOT = Path(__file__).parents[2]
 CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples")
@@ -104,8 +107,15 @@ def program(path: Path, script: str) -> None:
     path.chmod(0o755)
 
 
-def test_the_chain_of_the_readme(make_lab: LabFactory, tmp_path: Path) -> None:
-    hosts, commands = make_lab("chain", 5, ImageKind.BAKED), chain()
+@pytest.fixture
+def hosts() -> Iterator[Lab]:
+    """The one lab of `make test`. With `make_lab` this test would belong to `make test-hosts`."""
+    with temporary_lab("chain", 5, ImageKind.BAKED) as made:
+        yield made
+
+
+def test_the_chain_of_the_readme(hosts: Lab, tmp_path: Path) -> None:
+    commands = chain()
     desk = Desk(tmp_path, hosts)
     lab.load(hosts, "nginx", [host.name for host in hosts.hosts[-2:]])
     names = re.findall(r"(\S+)=10[.0-9]+", commands[1])

@@ -5,10 +5,14 @@ from __future__ import annotations
 from contextlib import ExitStack
 from pathlib import Path
 
+import pytest
+
 from mesosctl.lab import ImageKind, Lab, Release, load
 from tests.cluster.labs import cluster_of
 from tests.conftest import temporary_lab
 from tests.demo import APP
+
+pytestmark = pytest.mark.slow
 
 
 def test_from_a_plain_host_to_a_verified_cluster(state_home: None, tmp_path: Path) -> None:

@@ -20,6 +20,8 @@ from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
 
+pytestmark = pytest.mark.slow
+
 MESOS = "/usr/local/etc/mesos"
 FORGET_JAVA = "dpkg --force-depends --remove default-jre-headless"
 """The package without content that stands for the runtime."""
@@ -147,7 +149,7 @@ def test_every_fault_is_named_and_the_others_finish(
     "options",
     [
         pytest.param("size=64k", id="no block left"),
-        pytest.param("size=1m,nr_inodes=60", id="no inode left", marks=pytest.mark.slow),
+        pytest.param("size=1m,nr_inodes=60", id="no inode left"),
     ],
 )
 def test_no_room_for_what_is_remembered_of_a_host(ready: Cluster, options: str) -> None:

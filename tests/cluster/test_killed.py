@@ -70,9 +70,9 @@ def content(cluster: Cluster) -> dict[str, Content]:
 
 
 def start(cluster: Cluster, *options: str, prefix: tuple[str, ...] = (), **environment: str) -> subprocess.Popen[str]:
-    """`mesosctl bootstrap` in the background. A job of a script ignores SIGINT, and so would what it starts."""
+    """`mesosctl bootstrap` in the background."""
     return subprocess.Popen(
-        ["env", "--default-signal=INT", *prefix, sys.executable, "-m", "mesosctl", "bootstrap", "--yes", *options],
+        [*prefix, sys.executable, "-m", "mesosctl", "bootstrap", "--yes", *options],
         env=cluster.environment() | environment,
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,

@@ -122,24 +122,6 @@ def test_a_killed_leader_is_followed_by_another_and_the_app_stays(cluster: Clust
     eventually(lambda: bool(cluster.status()["green"]))
 
 
-def test_a_backup_brings_back_what_was_destroyed(
-    cluster: Cluster, nginx: Api, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PASSPHRASE", "correct horse")
-    file, passphrase = str(tmp_path / "cluster.backup"), ("--passphrase", "env:PASSPHRASE", "--yes")
-    before = nginx.running("nginx")
-    nginx.ask("POST", "/v2/apps", {"id": "old", "cmd": "sleep 1000", "cpus": 0.1, "mem": 16})
-    eventually(lambda: len(nginx.running("old")) == 1)
-    cluster.mesosctl("backup", file, *passphrase)
-    nginx.ask("DELETE", "/v2/apps/old")
-    nginx.ask("POST", "/v2/apps", {"id": "new", "cmd": "sleep 1000", "cpus": 0.1, "mem": 16})
-    cluster.mesosctl("restore", file, *passphrase, "--accept", "lost-apps")
-    assert nginx.running("nginx") == before, "tasks that still run are kept"
-    assert len(nginx.running("old")) == 1
-    assert {app["id"] for app in nginx.ask("GET", "/v2/apps")["apps"]} == {"/nginx", "/old"}
-    nginx.ask("DELETE", "/v2/apps/old")
-
-
 def test_a_changed_flag_restarts_one_after_the_other(cluster: Cluster, nginx: Api) -> None:
     before, leader = nginx.running("nginx"), leads(cluster)
     flags = {"task_launch_timeout": "200000", "http_credentials": "anna:pass word"}
@@ -178,6 +160,7 @@ def test_manual_start_as_in_the_guide(cluster: Cluster, nginx: Api) -> None:
     eventually(lambda: bool(cluster.status()["green"]))
 
 
+@pytest.mark.slow
 def test_an_image_from_a_registry_of_our_own(cluster: Cluster, nginx: Api) -> None:
     own = re.search(r'^Acquire::http::Proxy "(.+)"', package_source().settings, re.MULTILINE)
     proxy = own[1] if own else "DIRECT"

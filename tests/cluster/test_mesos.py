@@ -6,7 +6,6 @@ from __future__ import annotations
 import gzip
 import hashlib
 import io
-import json
 import subprocess
 import sys
 import tarfile
@@ -15,10 +14,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl import __version__
-from mesosctl.errors import ExitCode
 from tests.cluster.conftest import Cluster, eventually, with_status
-from tests.surface import documents, released
 
 MASTERS = ("h1", "h2", "h3")
 AGENTS = ("h4", "h5")
@@ -178,38 +174,6 @@ def test_another_release_and_back(cluster: Cluster, other_releases: list[dict[st
     eventually(lambda: green(cluster), 60)
 
 
-def test_an_upgrade_is_rolled_back(cluster: Cluster) -> None:
-    """Of the configuration alone: another release may need packages, which these hosts cannot download."""
-    environment = "cat /usr/local/etc/mesos/mesos-agent-env.sh"
-    before = cluster.sh("h4", environment)
-    cluster.edit(lambda document: document.update(mesos={"agent": {"flags": {"gc_delay": "6days"}}}))
-    try:
-        cluster.mesosctl("upgrade", "--to", __version__, "--yes", "--limit", "h4")
-        assert "6days" in cluster.sh("h4", environment)
-        assert "mesosctl rollback" in cluster.status_text()
-        cluster.edit(lambda document: document["mesos"]["agent"]["flags"].update(gc_delay="5days"))
-        assert "not finalized" in cluster.mesosctl("upgrade", "--yes", "--limit", "h4", expect=ExitCode.REFUSED).stderr
-        cluster.mesosctl("rollback", "--yes")
-        assert cluster.sh("h4", environment) == before
-        cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
-    finally:
-        cluster.edit(lambda document: document.pop("mesos"))
-    assert green(cluster)
-
-
-@pytest.mark.slow
-def test_a_host_whose_upgrade_fails_returns_to_the_former_version(cluster: Cluster) -> None:
-    cluster.edit(lambda document: document.update(mesos={"agent": {"flags": {"credential": "/nowhere"}}}))
-    try:
-        hosts = cluster.report("upgrade", "--yes", "--limit", "agent", expect=1)["hosts"]
-        [failed] = [host["failure"] for host in hosts.values()]
-        assert failed["cause"] == "keeps-ending", "the other host was left alone"
-    finally:
-        cluster.edit(lambda document: document.pop("mesos"))
-    assert green(cluster)
-    assert "nothing to change" in cluster.mesosctl("bootstrap", "--yes").stdout
-
-
 def test_a_program_that_cannot_start_is_reported(cluster: Cluster) -> None:
     cluster.sh("h5", "systemctl stop mesos-agent")
     cluster.lab.exec("h5", ["systemd-run", "--unit=thief", "python3", "-m", "http.server", "5051"])
@@ -230,16 +194,3 @@ def test_stop_and_start(cluster: Cluster) -> None:
     assert not green(cluster)
     assert cluster.report("start-cluster")["counts"]["changed"] == 11
     assert green(cluster)
-
-
-def test_documents_have_the_fields_that_were_released(cluster: Cluster) -> None:
-    names = {host.name for host in cluster.lab.hosts}
-    expected: dict[str, set[str]] = {}
-    for line in released.lines("document"):
-        expected.setdefault(line.removeprefix("document ").partition(":")[0], set()).add(line)
-    assert expected.keys() == set(documents.COMMANDS)
-    for command, fields in expected.items():
-        expect = ExitCode.FAILED if command == "check" else ExitCode.OK  # the inventory's proxy does not exist
-        part = ["--limit", "h4"] if command == "proxy test" else []  # it starts every tool for every address
-        document = json.loads(cluster.mesosctl(*documents.arguments(command), *part, expect=expect).stdout)
-        assert fields <= set(documents.fields(command, document, names))

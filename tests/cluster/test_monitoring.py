@@ -5,10 +5,14 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+import pytest
+
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, eventually, page
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
+
+pytestmark = pytest.mark.slow
 
 SERVICES = "mesos-prometheus mesos-node-exporter mesos-metrics"
 

@@ -19,6 +19,8 @@ from tests.cluster.conftest import Cluster, eventually, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
 
+pytestmark = pytest.mark.slow
+
 SSHD = (
     "ssh-keygen -A >/dev/null && install -d -m 0700 /root/.ssh /run/sshd && "
     'echo "$KEY" >/root/.ssh/authorized_keys && chmod 0600 /root/.ssh/authorized_keys && exec /usr/sbin/sshd -D'
@@ -141,7 +143,6 @@ def verified(cluster: Cluster) -> None:
         cluster.sh("h9", f"/etc/init.d/marathon start; mv /root/link {link}; {few}={files}:")
 
 
-@pytest.mark.slow
 def test_zookeeper_from_a_release(baked: Cluster, tmp_path: Path) -> None:
     release = zookeeper_release.make(tmp_path)
     baked.sh("h1", "dpkg --force-depends --remove libzookeeper-java")

@@ -22,6 +22,8 @@ from tests.cluster.proxy_site import Site
 from tests.cluster.rhel import rhel_lab, serve
 from tests.demo import APP, get
 
+pytestmark = pytest.mark.hosts
+
 REPOSITORY = """\
 [baseos]
 name=Rocky Linux 9 - BaseOS

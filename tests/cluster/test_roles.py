@@ -66,9 +66,3 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab: LabFac
         assert "service zookeeper: the service keeps exiting" in screen
         ensemble = site.status()["ensemble"]
         assert (ensemble["verdict"], len(ensemble["missing"])) == ("degraded", 1)
-
-
-def test_a_scenario_of_molecule() -> None:
-    """One of ten; `make test-slow` runs them all."""
-    screen = run(["molecule", "test"], ROLES / "proxy", dict(os.environ))
-    assert "Molecule executed 1 scenario (1 successful)" in screen

@@ -6,7 +6,6 @@ every task has run once and ended once, by the framework's word and by what it l
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -19,10 +18,7 @@ from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
 
-SESSION_SECONDS = 10.0
-"""ZooKeeper's, for masters and agents: what they have without a flag."""
-GRACE_SECONDS = 40.0
-"""For the successor's election and recovery on a busy machine, on top of the session timeout."""
+pytestmark = pytest.mark.slow
 PINGS = {"agent_ping_timeout": "2secs", "max_agent_ping_timeouts": "3"}
 """An agent that is silent for six seconds is unreachable."""
 ROLES = {**dict.fromkeys(MASTERS, "zookeeper master"), **dict.fromkeys(AGENTS, "agent")}
@@ -54,8 +50,7 @@ def begin(started: Cluster, tmp_path: Path) -> Iterator[Callable[[int, int], Cam
 
 
 def another_leads(cluster: Cluster, campaign: Campaign, before: str) -> str:
-    """The new leader, which must be there in time."""
-    since = time.monotonic()
+    """The new leader, once there is one."""
     found: list[str] = []
 
     def look() -> bool:
@@ -63,7 +58,6 @@ def another_leads(cluster: Cluster, campaign: Campaign, before: str) -> str:
         return bool(found)
 
     campaign.until(look)
-    assert time.monotonic() - since < SESSION_SECONDS + GRACE_SECONDS
     (leader,) = found
     return leader
 
@@ -104,7 +98,7 @@ def active_agents(cluster: Cluster, leader: str) -> int:
     return sum(each["active"] for each in ask(cluster, leader, "/slaves")["slaves"])
 
 
-@pytest.mark.parametrize("tasks", [200, pytest.param(1000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("tasks", [200, 1000])
 def test_many_tasks_while_the_leader_and_agents_are_killed(
     started: Cluster, begin: Callable[[int, int], Campaign], tasks: int
 ) -> None:
@@ -150,10 +144,7 @@ def test_a_leader_that_stood_still(started: Cluster, begin: Callable[[int, int],
     assert leaders(started) == [second]
 
 
-@pytest.mark.parametrize(
-    "direction",
-    ["both", pytest.param("to agents", marks=pytest.mark.slow), pytest.param("to the master", marks=pytest.mark.slow)],
-)
+@pytest.mark.parametrize("direction", ["both", "to agents", "to the master"])
 def test_master_and_agents_are_parted(started: Cluster, begin: Callable[[int, int], Campaign], direction: str) -> None:
     campaign = begin(100, 6)
     campaign.until(lambda: campaign.ended > 30)

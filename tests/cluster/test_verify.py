@@ -17,6 +17,8 @@ import yaml
 from mesosctl.errors import ExitCode
 from tests.cluster.conftest import Cluster
 
+pytestmark = pytest.mark.slow
+
 MASTERS, AGENTS = ("h1", "h2", "h3"), ("h4", "h5")
 
 MESOS = "/usr/local/etc/mesos"

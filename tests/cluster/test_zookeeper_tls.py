@@ -1,19 +1,17 @@
-"""A running ensemble gets TLS, new certificates and other members, while a client keeps its session."""
+"""A running ensemble gets TLS, loses it, and gets other members, while a client keeps its session."""
 
 from __future__ import annotations
 
 import json
-import signal
-import subprocess
-import sys
 
 import pytest
 from kazoo.client import KazooClient
 
-from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import eventually
 from tests.cluster.labs import cluster_of
+
+pytestmark = pytest.mark.slow
 
 APP = {"id": "/keep", "cmd": "sleep 100000", "cpus": 0.1, "mem": 32}
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper", "h3": "zookeeper"}
@@ -54,29 +52,6 @@ def switches(cluster):
     return {" ".join(cluster.sh(host, command).split()) for host in ROLES}
 
 
-def test_secure_continues_after_an_interruption(cluster):
-    # A test run in the background ignores SIGINT, and its children would too.
-    command = ["env", "--default-signal=INT", sys.executable, "-m", "mesosctl", "secure", "--yes"]
-    with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE, text=True) as process:
-        assert any("zookeeper TLS used done" in line for line in process.stdout)
-        process.send_signal(signal.SIGINT)
-        process.communicate()
-    assert process.returncode == ExitCode.INTERRUPTED
-    cluster.mesosctl("secure", "--yes")
-    assert switches(cluster) == {"sslQuorum=true portUnification=false"}
-    cluster.comes_to_break(set())
-
-
-@pytest.mark.slow
-def test_rotation_replaces_the_authority(cluster):
-    cluster.mesosctl("secure", "--yes")
-    before = cluster.sh("h2", "cat /etc/zookeeper/conf/truststore.pem")
-    cluster.mesosctl("secure", "--rotate", "--yes")
-    assert before not in cluster.sh("h2", "cat /etc/zookeeper/conf/truststore.pem")
-    cluster.comes_to_break(set())
-
-
-@pytest.mark.slow
 def test_only_a_whole_bootstrap_changes_tls(cluster):
     cluster.mesosctl("secure", "--yes")
     cluster.edit(lambda document: document.update(zookeeper={"tls": False}))
@@ -94,7 +69,6 @@ def test_only_a_whole_bootstrap_changes_tls(cluster):
     cluster.comes_to_break(set())
 
 
-@pytest.mark.slow
 def test_servers_leave_and_join_with_tls(cluster):
     def leave(document):
         for name in ("h2", "h3"):

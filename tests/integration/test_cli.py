@@ -20,8 +20,6 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
 from tests.conftest import LabFactory
 
-pytestmark = pytest.mark.lab
-
 DIGESTS = (
     "cd / && find etc root home usr/local var/lib/mesos var/lib/zookeeper var/lib/mesosctl -xdev"
     " ! -path 'etc/passwd*' ! -path 'etc/shadow*' ! -path 'etc/group*' ! -path 'etc/gshadow*' ! -path 'etc/subuid*'"

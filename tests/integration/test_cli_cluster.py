@@ -23,7 +23,8 @@ import pytest
 from mesosctl.lab import ImageKind, Lab
 from tests.conftest import LabFactory
 
-pytestmark = pytest.mark.lab
+pytestmark = pytest.mark.slow
+
 
 PASSWORD = "p@:/%&<'\"$ w"
 
@@ -240,18 +241,6 @@ class TestServices:
         youngest = min(after["hosts"], key=lambda host: host["services"][0]["seconds"])
         assert [youngest["host"]] == before["ensemble"]["leaders"]
 
-    def test_a_drained_agent_loses_its_tasks_to_others(self, mesosctl: Mesosctl, tmp_path: Path) -> None:
-        definition = tmp_path / "sleep.json"
-        definition.write_text('{"id": "/sleep", "cmd": "sleep 1000", "cpus": 0.01, "mem": 16, "instances": 3}')
-        mesosctl("app", "run", str(definition))
-        assert "h1 is drained" in mesosctl("drain", "h1", "--yes")
-        masters = mesosctl.json("status")["masters"]
-        assert (masters["drained"], masters["tasks"]) == (["h1"], 3)
-        assert "drained already" in mesosctl("drain", "h1", "--yes")
-        mesosctl("undrain", "h1")
-        assert mesosctl.json("status")["masters"]["drained"] == []
-        mesosctl("app", "destroy", "/sleep", "--yes")
-
     def test_a_member_that_fails(self, mesosctl: Mesosctl, hosts: Lab) -> None:
         leader = mesosctl.json("status")["ensemble"]["leaders"][0]
         hosts.stop(leader)
@@ -401,17 +390,3 @@ def test_hosts_without_selinux_stay_as_they_are(mesosctl: Mesosctl) -> None:
     assert mesosctl.json("selinux", "show")["hosts"]["h1"] == {"now": "absent", "after_reboot": "absent"}
     assert "nothing to change" in mesosctl("selinux", "set", "--yes")
     assert "the inventory declares permissive" in mesosctl("selinux", "set", "enforcing", "--yes")
-
-
-class TestMembers:
-    """Comes last: it takes a host out of the cluster."""
-
-    def test_a_removed_host_keeps_nothing(self, mesosctl: Mesosctl, hosts: Lab) -> None:
-        before = mesosctl.inventory.read_text()
-        assert "h3 leaves; then the members are h1, h2" in mesosctl("remove", "h3", "--dry-run", status=2)
-        assert mesosctl.inventory.read_text() == before
-        mesosctl("remove", "h3", "--yes")
-        wait_until_green(mesosctl)
-        assert "h3" not in mesosctl("status")
-        ours = "/var/lib/mesosctl /var/lib/mesos /opt/mesos /usr/local/etc/mesos /etc/zookeeper/conf/zoo.cfg"
-        assert hosts.exec("h3", ["sh", "-c", f"ls -d {ours} 2>/dev/null; :"]).stdout == b""

@@ -23,7 +23,8 @@ from mesosctl.lab.image import discard, ensure_nginx
 from mesosctl.lab.lifecycle import LABEL
 from mesosctl.lab.state import locked
 
-pytestmark = pytest.mark.lab
+pytestmark = pytest.mark.slow
+
 
 OWN_NAME = f"t{os.getpid()}"
 

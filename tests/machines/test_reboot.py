@@ -20,7 +20,7 @@ from mesosctl.lab.state import locked
 from tests.cluster.conftest import eventually
 from tests.machines.conftest import Site, SiteFactory
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 SERVER, AGENT = "h1", "h2"
 EXAMPLE = Path(__file__).parents[2] / "examples" / "nginx.json"
 PATIENCE = 300.0

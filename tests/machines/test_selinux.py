@@ -18,7 +18,7 @@ from tests.cluster.conftest import with_status
 from tests.cluster.test_roles import ROLES, run
 from tests.machines.conftest import Site, SiteFactory
 
-pytestmark = pytest.mark.timeout(3600)
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 CONFIG = "/etc/selinux/config"
 NOW, LATER = "test_selinux_now", "test_selinux_after_a_boot"
 OURS = "/etc /home /opt /root /usr/bin /usr/local /var/lib/mesosctl"

@@ -1,0 +1,134 @@
+"""The life of a cluster that the last release set up: upgraded, rolled back, secured, rotated and restored.
+
+The tests run in this order on one cluster, and none of them may cost a task, a volume or a ZooKeeper session.
+"""
+
+from __future__ import annotations
+
+import signal
+import subprocess
+import sys
+
+import pytest
+
+from mesosctl import __version__
+from mesosctl.errors import ExitCode
+from mesosctl.lab import ImageKind
+from tests.cluster.labs import initialized, released
+from tests.cluster.workload import VOLUMES, WEB, Workload
+
+LAST_RELEASE = "af0853b"
+ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
+INSTALLED = "readlink /opt/mesos/current; cat /usr/local/etc/mesos/mesos-agent-env.sh"
+TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
+
+
+@pytest.fixture(scope="module")
+def cluster(make_lab, tmp_path_factory):
+    inventory = tmp_path_factory.mktemp("upgrades") / "inventory.yaml"
+    return initialized(make_lab("upgrades", 3, ImageKind.BAKED), ROLES, inventory, "--open")
+
+
+@pytest.fixture(scope="module")
+def previous(cluster):
+    """The cluster, operated with the last release, which has set it up."""
+    previous = released(cluster, LAST_RELEASE, cluster.inventory.parent)
+    previous.edit(lambda document: document.update(marathon=VOLUMES))
+    previous.mesosctl("bootstrap", "--yes")
+    previous.mesosctl("start-cluster")
+    return previous
+
+
+@pytest.fixture(scope="module")
+def workload(cluster, previous):
+    return Workload(cluster)
+
+
+def agent_flags(cluster, **flags):
+    cluster.edit(lambda document: document.update(mesos={"agent": {"flags": flags}}))
+
+
+def installed(cluster):
+    return [cluster.sh(host, INSTALLED) for host in ("h1", "h2")]
+
+
+def test_a_failed_canary_is_rolled_back_and_the_others_are_left_alone(cluster, previous, workload):
+    before = installed(cluster)
+    agent = cluster.sh("h2", "systemctl show -p MainPID mesos-agent")
+    agent_flags(cluster, credential="/nowhere")
+    with workload.unharmed():
+        try:
+            hosts = cluster.report("upgrade", "--yes", expect=ExitCode.FAILED)["hosts"]
+        finally:
+            agent_flags(cluster)
+        failures = {name: host["failure"]["cause"] for name, host in hosts.items() if host["failure"]}
+        assert failures == {"h1": "keeps-ending"}
+    assert installed(cluster) == before
+    assert cluster.sh("h2", "systemctl show -p MainPID mesos-agent") == agent
+    previous.mesosctl("plan")
+
+
+def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, workload):
+    before = installed(cluster)
+    with workload.unharmed():
+        agent_flags(cluster, gc_delay="6days")
+        cluster.mesosctl("upgrade", "--to", __version__, "--yes")
+        assert all(__version__ in host and "6days" in host for host in installed(cluster))
+        assert "mesosctl rollback" in cluster.status_text()
+        workload.run({**WEB, "id": "/later", "cmd": "sleep 100003", "instances": 1})
+        later = workload.tasks("/later")
+
+        agent_flags(cluster, gc_delay="5days")
+        assert "not finalized" in cluster.mesosctl("upgrade", "--yes", expect=ExitCode.REFUSED).stderr
+        agent_flags(cluster)
+        cluster.mesosctl("rollback", "--yes")
+        cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
+    assert installed(cluster) == before
+    assert workload.tasks("/later") == later, "the last release reads what this one has stored"
+    previous.mesosctl("plan")
+
+
+def test_a_finalized_upgrade_stays(cluster, workload):
+    with workload.unharmed():
+        cluster.mesosctl("upgrade", "--yes")
+        cluster.mesosctl("upgrade", "--finalize", "--yes")
+        cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
+    cluster.mesosctl("plan")
+
+
+def test_secure_continues_after_an_interruption(cluster, workload):
+    with workload.unharmed():
+        command = [sys.executable, "-m", "mesosctl", "secure", "--yes"]
+        with subprocess.Popen(command, env=cluster.environment(), stdout=subprocess.PIPE, text=True) as process:
+            assert any("zookeeper TLS used done" in line for line in process.stdout)
+            process.send_signal(signal.SIGINT)
+            process.communicate()
+        assert process.returncode == ExitCode.INTERRUPTED
+        cluster.mesosctl("secure", "--yes")
+    for host in ROLES:
+        settings = cluster.sh(host, "cat /etc/zookeeper/conf/zoo.cfg").split()
+        assert {"sslQuorum=true", "portUnification=false"} <= set(settings)
+    cluster.mesosctl("plan")
+
+
+def test_rotation_replaces_the_authority(cluster, workload):
+    before = cluster.sh("h2", TRUSTED)
+    with workload.unharmed():
+        cluster.mesosctl("secure", "--rotate", "--yes")
+    assert before not in cluster.sh("h2", TRUSTED)
+    cluster.mesosctl("plan")
+    cluster.comes_to_break(set())
+
+
+def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monkeypatch):
+    monkeypatch.setenv("PASSPHRASE", "correct horse")
+    backup = (str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
+    with workload.unharmed():
+        workload.run({**WEB, "id": "/old", "cmd": "sleep 100003", "instances": 1})
+        cluster.mesosctl("backup", *backup)
+        cluster.mesosctl("app", "destroy", "/old", "--yes")
+        workload.run({**WEB, "id": "/new", "cmd": "sleep 100003", "instances": 1})
+        assert "/new" in cluster.mesosctl("restore", *backup, expect=ExitCode.REFUSED).stderr
+        cluster.mesosctl("restore", *backup, "--accept", "lost-apps")
+    assert len(workload.tasks("/old")) == 1
+    assert "/new" not in cluster.mesosctl("app", "list").stdout

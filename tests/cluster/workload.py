@@ -1,0 +1,86 @@
+"""What users have on a cluster while it is operated on, and the proof that an operation did it no harm."""
+
+from __future__ import annotations
+
+import json
+import uuid
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from kazoo.client import KazooClient
+from kazoo.retry import KazooRetry
+
+from tests.cluster.conftest import Cluster, eventually
+
+VOLUMES = {"flags": {"mesos_role": "marathon", "mesos_authentication_principal": "marathon"}}
+"""What the inventory's `marathon` needs for persistent volumes."""
+WEB = {"id": "/web", "cmd": "exec sleep 100001", "cpus": 0.01, "mem": 16, "instances": 2}
+DATABASE = {
+    "id": "/database",
+    "cmd": "echo $MESOS_TASK_ID >>data/starts && exec sleep 100002",
+    "cpus": 0.01,
+    "mem": 16,
+    "constraints": [["hostname", "IS", "h1"]],
+    "container": {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 16}}]},
+}
+
+
+class Workload:
+    """An app that can move, and one with a volume on h1. That host keeps its agent and its ZooKeeper server."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self.cluster = cluster
+        for app in (WEB, DATABASE):
+            self.run(app)
+        eventually(lambda: bool(self._volume()))
+
+    def run(self, app: dict[str, object]) -> None:
+        definition = self.cluster.inventory.with_name("app.json")
+        definition.write_text(json.dumps(app))
+        self.cluster.mesosctl("app", "run", str(definition))
+
+    def tasks(self, app: str) -> dict[str, str]:
+        """The hosts of an app's running tasks, by task id."""
+        tasks = self.cluster.report("app", "show", app)["app"]["tasks"]
+        return {task["id"]: task["host"] for task in tasks if task["state"] == "TASK_RUNNING"}
+
+    @contextmanager
+    def unharmed(self, *, leaving: str = "") -> Iterator[None]:
+        """After the block the cluster is green, and tasks, the volume and a client's ZooKeeper session are as before.
+
+        Only the tasks on the host `leaving` may have been replaced.
+        """
+        staying = {id: host for id, host in self.tasks("/web").items() if host != leaving}
+        processes = {host: self._processes(host) for host in {"h1", *staying.values()}}
+        volume = self._volume()
+        with self._session() as client:
+            node = client.create(f"/session-{uuid.uuid4()}", ephemeral=True)
+            yield
+            eventually(lambda: self.cluster.status()["green"], 120)
+            assert client.retry(client.exists, node), "the session has ended"
+            assert client.retry(client.get_children, "/mesos"), "clients without a login still find the leader"
+        eventually(lambda: len(self.tasks("/web")) == WEB["instances"], 120)
+        tasks = self.tasks("/web")
+        assert staying.items() <= tasks.items()
+        assert leaving not in tasks.values()
+        for host, before in processes.items():
+            assert before <= self._processes(host), host
+        assert self._volume() == volume
+
+    @contextmanager
+    def _session(self) -> Iterator[KazooClient]:
+        retry = KazooRetry(max_tries=-1, delay=0.1, max_delay=1, deadline=300)
+        client = KazooClient(self.cluster.servers(), timeout=40, connection_retry=retry, command_retry=retry)
+        client.start(timeout=60)
+        try:
+            yield client
+        finally:
+            client.stop()
+            client.close()
+
+    def _processes(self, host: str) -> set[str]:
+        return set(self.cluster.sh(host, "pgrep -fx 'sleep 10000[12]' || :").split())
+
+    def _volume(self) -> str:
+        """The database's file, with a line for each task that has started."""
+        return self.cluster.sh("h1", "find /var/lib/mesos/agent/volumes -name starts -exec cat {} + 2>/dev/null || :")

@@ -1,0 +1,62 @@
+"""Which tier a test belongs to, and which tests pytest-xdist may run at the same time.
+
+A test that uses one of HOST_FIXTURES is marked `hosts`. It belongs to `make test-hosts`, unless it is marked `slow`.
+"""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+from xdist.scheduler import LoadScopeScheduling
+
+HOST_FIXTURES = {"make_lab", "plain_host", "untouched", "browser_page"}
+
+SHARED = {
+    "untouched": ("cluster/test_bootstrap", "cluster/test_marathon", "cluster/test_mesos", "cluster/test_verify"),
+    "plain_host": (
+        "integration/test_guards_hosts",
+        "integration/test_guards_zookeeper_hosts",
+        "integration/test_resources",
+    ),
+    "docker_engine": ("integration/test_docker_tasks", "integration/test_marathon"),
+}
+"""Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in turn."""
+
+LONGEST = (
+    "cluster/test_upgrades",
+    "cluster/test_membership",
+    "untouched",
+    "cluster/test_chain",
+    "docker_engine",
+    "integration/test_transport",
+    "unit/simulation/test_simulation",
+)
+"""These start first, so that no worker begins a long one when the others are about to finish."""
+
+
+def group_of(node_id: str) -> str:
+    """The tests of a group run on one worker: those of a module, or of all modules that share a fixture."""
+    module = Path(node_id.partition("::")[0]).with_suffix("").as_posix().removeprefix("tests/")
+    return next((fixture for fixture, modules in SHARED.items() if module in modules), module)
+
+
+def assign_tier(item: pytest.Item) -> None:
+    fixtures = set(getattr(item, "fixturenames", ()))
+    for fixture in fixtures & SHARED.keys():
+        if group_of(item.nodeid) != fixture:
+            raise pytest.UsageError(f"{item.path} uses {fixture}: add it to SHARED in tests/scheduling.py")
+    if fixtures & HOST_FIXTURES:
+        item.add_marker("hosts")
+
+
+def turn(item: pytest.Item) -> int:
+    group = group_of(item.nodeid)
+    return LONGEST.index(group) if group in LONGEST else len(LONGEST)
+
+
+class Groups(LoadScopeScheduling):
+    """Gives each worker that runs out of tests the next group."""
+
+    def _split_scope(self, nodeid: str) -> str:
+        return group_of(nodeid)
