@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-import ast
 import importlib
 import inspect
 import pkgutil
 import re
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -17,18 +17,34 @@ import click
 import yaml
 
 import mesosctl
+from tests.ports import free_port
+from tests.surface.identifiers import identifiers
 
 PROGRAMS = ("master", "agent", "marathon")
 PYTHON = ("mesosctl.runtime.framework", "mesosctl.runtime.protocol")
 """Packages that frameworks import."""
+PRINT_ROUTES = """
+import os, runpy, sys
+from aiohttp import web
+
+def print_and_exit(runner, app, **options):
+    print(*(f"{route.method} {route.resource.canonical}" for route in app.router.routes()), sep="\\n", flush=True)
+    os._exit(0)
+
+web.AppRunner.__init__ = print_and_exit
+runpy.run_module(sys.argv.pop(1), run_name="__main__")
+"""
+"""Runs a program up to the moment when it would listen."""
 
 
 def surface() -> Iterator[str]:
-    """All that needs neither a host nor a running server."""
+    """All but the documents, which need a host."""
     yield from exit_codes()
     yield from commands()
     yield from inventory_keys()
+    yield from programs()
     yield from program_flags()
+    yield from routes()
     yield from python_names()
     yield from ansible_variables()
     yield from identifiers()
@@ -92,6 +108,29 @@ def _keys(schema: dict[str, Any], part: dict[str, Any], path: str) -> Iterator[s
         yield from _keys(schema, part["items"], f"{path}[]")
 
 
+def programs() -> Iterator[str]:
+    """What `python -m` can run of the runtime."""
+    root = Path(mesosctl.__file__).parent
+    for path in root.glob("runtime/**/*.py"):
+        if path.name == "__main__.py" or '__name__ == "__main__"' in path.read_text():
+            yield f"program {'.'.join(path.relative_to(root.parent).with_suffix('').parts).removesuffix('.__main__')}"
+
+
+def routes() -> Iterator[str]:
+    """The methods and paths that the runtime's programs serve."""
+    with tempfile.TemporaryDirectory() as folder:
+        listen, master = ["--ip=127.0.0.1", f"--port={free_port()}"], f"--master=127.0.0.1:{free_port()}"
+        marathon = ["--http_address=127.0.0.1", f"--http_port={free_port()}", "--disable_ha"]
+        for program, flags in {
+            "master": [*listen, f"--work_dir={folder}/master"],
+            "agent": [*listen, master, f"--work_dir={folder}/agent", "--no-switch_user"],
+            "marathon": [*marathon, master, f"--zk=file://{folder}/marathon"],
+        }.items():
+            command = [sys.executable, "-c", PRINT_ROUTES, f"mesosctl.runtime.{program}", *flags]
+            text = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=120).stdout
+            yield from (f"route {program} {line}" for line in text.splitlines())
+
+
 def program_flags() -> Iterator[str]:
     """The flags that the runtime's programs list in their help."""
     for program in PROGRAMS:
@@ -148,21 +187,3 @@ def ansible_variables() -> Iterator[str]:
         for name in yaml.safe_load(path.read_text())["argument_specs"]["main"]["options"]:
             yield f"ansible role {role} {name}"
     yield from (f"ansible action mesosctl_chapters {name}" for name in ("chapters", "inventory", "step_timeout"))
-
-
-def identifiers() -> Iterator[str]:
-    """Every short string of the toolkit: ids of checks, refusals, causes and stages, and the words for a status, are
-    among them. Which ones, `released.txt` says. A promise is known by the name of its test.
-    """
-    root = Path(mesosctl.__file__).parent
-    found: set[str] = set()
-    for path in root.rglob("*.py"):
-        if "runtime" in path.relative_to(root).parts:
-            continue
-        for node in ast.walk(ast.parse(path.read_text())):
-            if isinstance(node, ast.Constant) and isinstance(node.value, str):
-                if re.fullmatch(r"[a-z][a-z0-9 -]{1,40}", node.value):
-                    found.add(f"id {node.value}")
-            elif isinstance(node, ast.FunctionDef) and node.name.startswith("test_"):
-                found.add(f"promise {node.name}")
-    yield from sorted(found)

@@ -1,46 +1,143 @@
-"""The JSON documents that commands print: which fields they have."""
+"""The fields of the commands' JSON documents, collected by running every such command on a lab of one host."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+import ipaddress
+import json
+import os
+import re
+import shlex
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
-COMMANDS = (
-    "audit",
-    "bootstrap --yes",
-    "check",
-    "exec -- true",
-    "hosts list",
-    "keys show",
-    "logs zookeeper",
-    "plan",
-    "proxy show",
-    "proxy test",
-    "start-cluster",
-    "status",
-    "validate",
-    "verify",
-)
-"""Those that print one about a whole cluster and change nothing where it runs already."""
+import yaml
+
+from mesosctl.lab import Lab
+from tests import recorded
+
+TOUR = """
+0 lab up: --name {lab} --hosts 1
+0 lab list:
+0 validate:
+3 validate: -i invalid.yaml
+0 render: rendered
+0 hosts list:
+0 hosts trust: --yes
+1 start-cluster:
+2 plan:
+2 secure: --dry-run
+0 secure: --yes
+0 bootstrap: --yes
+0 secure: --yes
+2 secure: --rotate --dry-run
+0 start-cluster:
+0 audit:
+0 audit: --all
+0 keys show:
+0 keys push:
+2 keys rotate: --dry-run
+0 keys revoke: --operator colleague.pub --dry-run
+1 check:
+0 proxy set: --yes
+0 proxy show:
+0 proxy test: http://web.invalid/
+2 proxy unset: --dry-run
+0 selinux set: permissive --yes
+0 selinux show:
+0 app run: app.yaml
+0 app scale: web 2
+0 app update: web mem=48
+2 app restart: web --dry-run
+0 app list:
+0 app show: web
+2 app destroy: web --dry-run
+1 app scale: absent 1
+0 status:
+0 verify: -k zookeeper
+0 exec: -- true
+1 exec: -- false
+0 logs: zookeeper
+0 bundle show: bundle.tar --files
+2 drain: h1 --dry-run
+0 undrain: h1
+4 remove: h1 --dry-run
+2 remove: h2 --force --dry-run -i two.yaml
+2 replace: h2 h3={third} --force --dry-run -i two.yaml
+0 state export: export --passphrase env:PASSPHRASE
+0 state import: export --passphrase env:PASSPHRASE --yes -i imported.yaml
+0 backup: backup --passphrase env:PASSPHRASE
+2 restore: backup --passphrase env:PASSPHRASE --dry-run
+2 restart: marathon --dry-run
+0 upgrade: --dry-run
+0 upgrade: --finalize --yes
+1 rollback: --dry-run -i closed.yaml
+1 status: -i closed.yaml
+1 verify: -k zookeeper -i closed.yaml
+1 proxy show: -i closed.yaml
+1 proxy test: http://web.invalid/ -i closed.yaml
+1 selinux show: -i closed.yaml
+1 logs: zookeeper -i closed.yaml
+1 doctor: -i closed.yaml
+2 stop-cluster: --dry-run
+2 reset: --dry-run
+"""
+"""A line for each step: the exit code, the command, and its arguments. Some fail, because failures have fields too."""
+STEPS = re.findall(r"^(\d+) ([a-z -]+):(.*)$", TOUR, re.MULTILINE)
+MAPPINGS = re.compile(r"(^|\.)(hosts|failures|failed_hosts|changes|tasks|files|components)$")
+"""Objects whose keys are data, such as the names of hosts, and not fields."""
+APP = {"id": "/web", "cmd": "sleep 10000", "cpus": 0.1, "mem": 32}
 
 
-def arguments(command: str) -> list[str]:
-    """The command line that prints the document."""
-    before, dashes, after = command.partition(" -- ")
-    return [*before.split(), "--output", "json", *(["--", *after.split()] if dashes else [])]
+def documents(lab: Lab, folder: Path) -> Iterator[str]:
+    """Take the tour on a new lab, with its files in `folder`."""
+    third = _prepare(lab, folder)
+    environment = os.environ | {"PASSPHRASE": recorded.PASSPHRASE}
+    for code, command, rest in STEPS:
+        arguments = [*command.split(), "--output", "json", *shlex.split(rest.format(lab=lab.name, third=third))]
+        done = subprocess.run(
+            [sys.executable, "-m", "mesosctl", *arguments],
+            cwd=folder,
+            env=environment,
+            stdin=subprocess.DEVNULL,
+            capture_output=True,
+            text=True,
+            timeout=600,
+        )
+        assert done.returncode == int(code), f"mesosctl {shlex.join(arguments)}\n{done.stdout}\n{done.stderr}"
+        yield from fields(command, json.loads(done.stdout))
 
 
-def fields(command: str, document: Any, names: Collection[str]) -> Iterator[str]:
-    """A line for each field: `document COMMAND PATH`. `names` are keys that the user chose, such as those of hosts."""
-    yield from dict.fromkeys(f"document {command}: {path}" for path in _paths(document, "", names))
+def _prepare(lab: Lab, folder: Path) -> str:
+    """Write the files that the tour reads. Returns the address of the host that `replace` would add."""
+    # The only host cannot leave, so it gets two more addresses and stands in for the other hosts of dry runs.
+    second, third = (str(ipaddress.ip_address(lab.hosts[0].address) + step) for step in (1, 2))
+    for address in (second, third):
+        lab.exec("h1", ["ip", "address", "add", f"{address}/32", "dev", "eth0"]).check_returncode()
+    inventory = yaml.safe_load(lab.inventory_text()) | {"proxy": {"http": "http://127.0.0.1:9"}}
+    h2 = {"address": second, "roles": ["agent"]}
+    for name, content in {
+        "inventory": inventory,
+        "invalid": inventory | {"unheard_of": 1},
+        "closed": inventory | {"ssh": inventory["ssh"] | {"port": 9}},
+        "two": inventory | {"secure": True, "hosts": inventory["hosts"] | {"h2": h2}},
+        "app": APP,
+    }.items():
+        (folder / f"{name}.yaml").write_text(yaml.safe_dump(content))
+    (folder / "bundle.tar").write_bytes(recorded.content("af0853b", "bundle-2.tar.gz"))
+    subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "colleague"], check=True)
+    return third
 
 
-def _paths(value: Any, path: str, names: Collection[str]) -> Iterator[str]:
+def fields(command: str, value: Any, path: str = "") -> Iterator[str]:
+    """A line `document COMMAND: PATH` for each field; `*` stands for the keys of a mapping."""
     if isinstance(value, dict):
         for key, child in value.items():
-            below = f"{path}.{'*' if key in names else key}".lstrip(".")
-            yield below
-            yield from _paths(child, below, names)
+            below = f"{path}.{'*' if MAPPINGS.search(path) else key}".lstrip(".")
+            yield f"document {command}: {below}"
+            yield from fields(command, child, below)
     elif isinstance(value, list):
         for child in value:
-            yield from _paths(child, f"{path}[]", names)
+            yield from fields(command, child, f"{path}[]")

@@ -1,4 +1,4 @@
-"""Nothing that was released may disappear: users' programs rely on it."""
+"""Nothing that was released may disappear, and nothing is offered without being recorded."""
 
 from __future__ import annotations
 
@@ -6,27 +6,37 @@ import pytest
 
 from tests.surface import released
 from tests.surface.collect import surface
-from tests.surface.documents import fields
-
-OFFLINE = ("exit-code", "command", "argument", "option", "inventory", "flag", "python", "ansible", "id", "promise")
-
-
-@pytest.fixture(scope="module")
-def present() -> set[str]:
-    return set(surface())
+from tests.surface.documents import STEPS, fields
+from tests.surface.identifiers import defined_in
 
 
-@pytest.mark.parametrize("kind", OFFLINE)
-def test_nothing_released_has_disappeared(kind: str, present: set[str]) -> None:
-    names = released.lines(kind)
-    assert names
-    gone = [name for name in names if name not in present]
-    assert not gone, "keep these working, under their old names if they were renamed"
+def test_what_is_offered_is_what_is_recorded() -> None:
+    promised = set(released.lines()).difference(released.lines("document"))
+    released.check(surface(), promised, "python -m tests.surface")
+
+
+def test_every_command_with_json_output_has_its_fields_recorded() -> None:
+    options = (line.removeprefix("option mesosctl ") for line in released.lines("option"))
+    commands = {option.removesuffix(" --output json") for option in options if option.endswith(" --output json")}
+    assert commands == {command for _, command, _ in STEPS}, "add a step to TOUR in tests/surface/documents.py"
+    recorded = {line.removeprefix("document ").partition(":")[0] for line in released.lines("document")}
+    assert commands == recorded, "run: python -m tests.surface --documents"
+
+
+@pytest.mark.parametrize(("offered", "message"), [([], r"Keep these.*\nold"), (["old", "new"], r"`record`:\nnew")])
+def test_a_missing_name_and_an_unrecorded_one_both_fail(offered: list[str], message: str) -> None:
+    with pytest.raises(AssertionError, match=message):
+        released.check(offered, ["old"], "record")
+
+
+def test_an_id_counts_only_where_it_is_defined() -> None:
+    source = 'print("data"); Refusal("a", "host"); Refusal(f"b:{names}"); HostFailure(cause="c" if full else "d")'
+    assert set(defined_in(source)) == {"id refusal a", "id refusal b", "id cause c", "id cause d"}
 
 
 def test_fields_of_a_document_are_listed_without_the_names_that_users_chose() -> None:
-    document = {"hosts": {"m1": {"stages": [{"name": "a"}, {"name": "b", "more": 1}]}}}
-    assert list(fields("plan", document, {"m1"})) == [
+    document = {"hosts": {"m1": {"stages": [{"name": "a"}, {"more": 1}]}}}
+    assert list(fields("plan", document)) == [
         "document plan: hosts",
         "document plan: hosts.*",
         "document plan: hosts.*.stages",
