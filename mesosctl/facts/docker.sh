@@ -2,25 +2,44 @@
 # Facts about the Docker engine of a host; read by docker.py. See host.sh for tell, note and the variables.
 # The head of the program sets docker_repository: Docker's repository without its scheme, or nothing.
 
-# docker_package PATH: name and version of the package that a program belongs to.
+# docker_installed: sets _engines, the installed engines among the usual packages of Debian as `NAME VERSION`, and _cli,
+# which is not empty if docker-cli is installed. It reads dpkg's database and then its journal, as dpkg-query does, which
+# takes four times as long because it parses every package.
+docker_installed() {
+	[ -z "${_engines+read}" ] || return 0
+	set -- /var/lib/dpkg/updates/[0-9]*
+	[ -f "$1" ] || shift
+	_engines=$(awk -v RS= -F '\n' '/^Package: (docker[.]io|docker-ce|moby-engine|docker-cli)\n/ {
+			version = $0; sub(/.*\nVersion: /, "", version); sub(/\n.*/, "", version)
+			installed[substr($1, 10)] = /\nStatus: [a-z]+ [a-z]+ installed\n/ ? version : ""
+		}
+		END {
+			if (installed["docker-cli"] != "") printf "+"
+			for (name in installed) if (name != "docker-cli" && installed[name] != "") print name, installed[name]
+		}' /var/lib/dpkg/status "$@" 2>/dev/null)
+	_cli=${_engines%%[!+]*} _engines=${_engines#+}
+}
+
+# docker_package PATH: sets _package, the name and version of the package that a program belongs to.
 docker_package() {
+	_package=
 	if command -v dpkg-query >/dev/null; then
 		# looking up the usual names is faster than searching a file's package
-		_owner=$(dpkg-query -W -f '${db:Status-Status} ${Package} ${Version}\n' docker.io docker-ce moby-engine 2>/dev/null | sed -n 's/^installed //p')
-		if [ -z "$_owner" ]; then
-			_owner=$(dpkg-query -S "$1" 2>/dev/null | sed -n '1s/[:,].*//p')
-			[ -z "$_owner" ] || _owner=$(dpkg-query -W -f '${Package} ${Version}' "$_owner")
+		docker_installed
+		_package=$_engines
+		if [ -z "$_package" ]; then
+			_package=$(dpkg-query -S "$(readlink -f "$1")" 2>/dev/null | sed -n '1s/[:,].*//p')
+			[ -z "$_package" ] || _package=$(dpkg-query -W -f '${Package} ${Version}' "$_package")
 		fi
-		printf '%s\n' "$_owner"
 	elif command -v rpm >/dev/null; then
-		rpm -qf --qf '%{NAME} %{VERSION}-%{RELEASE}\n' "$1" 2>/dev/null | sed -n '/ .* /d; 1p'
+		_package=$(rpm -qf --qf '%{NAME} %{VERSION}-%{RELEASE}\n' "$(readlink -f "$1")" 2>/dev/null | sed -n '/ .* /d; 1p')
 	fi
 }
 
 # docker_engine: the engine that is installed, and what a restart would do to its containers.
 docker_engine() {
 	_service=docker _client=docker _config=/etc/docker/daemon.json
-	_path=$(command -v dockerd || command -v dockerd-current)
+	locate dockerd || locate dockerd-current
 	for _snap in /var/lib/snapd/snap /snap; do
 		if [ -z "$_path" ] && [ -x $_snap/docker/current/bin/dockerd ]; then
 			_path=$_snap/docker/current/bin/dockerd
@@ -28,19 +47,19 @@ docker_engine() {
 		fi
 	done
 	if [ -z "$_path" ]; then
-		case $(docker --version 2>/dev/null) in podman*) tell docker_podman 1 ;; esac
+		! command -v docker >/dev/null || case $(docker --version 2>/dev/null) in podman*) note docker_podman 1 ;; esac
 		return
 	fi
-	tell docker_path "$_path"
-	tell docker_service "$_service"
+	note docker_path "$_path"
+	note docker_service "$_service"
 	case $_service in
 	snap.*) _package="snap $(readlink "$_snap/docker/current")" ;;
-	*) _package=$(docker_package "$(readlink -f "$_path")") ;;
+	*) docker_package "$_path" ;;
 	esac
-	tell docker_package "$_package"
-	! command -v "$_client" >/dev/null || tell docker_client "$_client"
-	if grep -qsxF "package ${_package%% *}" "$S/manifest"; then tell docker_ours 1; fi
-	[ ! -e "$S/docker-restart" ] || tell docker_restarting 1
+	note docker_package "$_package"
+	! command -v "$_client" >/dev/null || note docker_client "$_client"
+	if recorded "package ${_package%% *}"; then note docker_ours 1; fi
+	[ ! -e "$S/docker-restart" ] || note docker_restarting 1
 	_pid=
 	if [ -d /run/systemd/system ]; then
 		_pid=$(systemctl show -p MainPID "$_service.service" 2>/dev/null)
@@ -49,21 +68,21 @@ docker_engine() {
 		read -r _pid </run/docker.pid
 	fi
 	[ "${_pid:-0}" != 0 ] && [ -r "/proc/$_pid/cmdline" ] || return 0
-	tell docker_pid "$_pid"
+	note docker_pid "$_pid"
 	_named=$(tr '\0' '\n' <"/proc/$_pid/cmdline" | sed -n '/^--config-file$/{n;p;}; s/^--config-file=//p')
 	_config=${_named:-$_config}
-	tell docker_config "$_config"
+	note docker_config "$_config"
 	_said=$(timeout 10 "$_client" info --format '{{.LiveRestoreEnabled}} {{.Swarm.LocalNodeState}} {{.ServerVersion}} {{.ContainersRunning}}' 2>/dev/null) || return 0
-	tell docker_info "${_said% *}"
+	note docker_info "${_said% *}"
 	case $_said in true\ *) return 0 ;; esac
-	[ ! -f "$_config" ] || tell docker_settings "$(base64 -w 0 <"$_config")"
+	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
 	case $_said in *\ 0) return 0 ;; esac
 	_running=$("$_client" ps --quiet 2>/dev/null)
 	# shellcheck disable=SC2086
 	[ -z "$_running" ] || "$_client" inspect --format '{{.Name}} {{range .Config.Env}}{{$word := split . "="}}{{if eq (index $word 0) "MESOS_TASK_ID"}}{{index $word 1}}{{end}}{{end}}' $_running 2>/dev/null |
 		sed "s|^/|$n docker_container |"
 }
-(docker_engine)
+docker_engine
 if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 	# each file by itself, because apt reads none if two contradict each other
 	for _file in $(grep -lsF -e "$docker_repository" /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources); do
@@ -74,8 +93,9 @@ if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 fi
 # since Debian 13 docker.io only recommends its client, docker-cli
 if [ -n "$docker_repository" ] && command -v dpkg-query >/dev/null; then
-	if [ "$(dpkg-query -W -f '${db:Status-Status}' docker-cli 2>/dev/null)" = installed ] ||
+	docker_installed
+	if [ -n "$_cli" ] ||
 		{ ! command -v docker && apt-cache show docker.io 2>/dev/null | grep '^Recommends:.* docker-cli'; } >/dev/null; then
-		tell docker_cli 1
+		note docker_cli 1
 	fi
 fi

@@ -1,10 +1,24 @@
 # Prints facts about the host, a line `NONCE KEY VALUE` each. The head of the program sets n (nonce), w (1: a run that
 # will change the host follows), deep (1: for the preflight check), python (1: look for Python), users and marathon (its
 # folder).
+#
+# Every command pays for this program on every host, and its cost is the processes that it starts. So the shell does what
+# it can itself, and an expensive tool runs only after a cheap test has shown that it may find something.
 tell() { printf '%s %s %s\n' "$n" "$1" "$2"; }
 
 # note KEY VALUE: like tell, but all notes go out together at the end. Not in a subshell.
 note() { told="$told$n $1 $2$nl"; }
+
+# locate NAME: sets _path to the program of that name, or fails. `$(command -v NAME)` would cost a process.
+locate() {
+	_rest=$PATH:
+	while [ -n "$_rest" ]; do
+		_path=${_rest%%:*}/$1 _rest=${_rest#*:}
+		if [ -f "$_path" ] && [ -x "$_path" ]; then return; fi
+	done
+	_path=
+	return 1
+}
 
 known_format
 
@@ -43,23 +57,34 @@ done
 if [ -d /run/systemd/system ]; then
 	systemctl show -p EnvironmentFiles docker.service 2>/dev/null | sed -n "s/^EnvironmentFiles=\([^ ]*\).*/$n unit_file \1/p"
 fi
+manifest='' _units=''
 if [ -f "$S/manifest" ]; then
-	sed -n -e "s/^enabled /$n enabled /p" -e "s/^started /$n started /p" "$S/manifest"
-	_units=$(sed -n 's/^enabled \(.*\)/\1.service/p' "$S/manifest")
-	# shellcheck disable=SC2086 # one word each
-	[ -z "$_units" ] || systemctl list-units --plain --no-legend --state=active $_units 2>/dev/null |
-		sed -n "s/^\([^ ]*\)\.service .*/$n running \1/p"
+	while IFS= read -r _line || [ -n "$_line" ]; do
+		manifest=$manifest$_line$nl
+		case $_line in
+		"enabled "*) note enabled "${_line#* }" && _units="$_units ${_line#* }.service" ;;
+		"started "*) note started "${_line#* }" ;;
+		esac
+	done <"$S/manifest"
 fi
+# shellcheck disable=SC2086 # one word each
+[ -z "$_units" ] || systemctl list-units --plain --no-legend --state=active $_units 2>/dev/null |
+	sed -n "s/^\([^ ]*\)\.service .*/$n running \1/p"
 [ ! -e "$S/offline" ] || note offline 1
 for _file in "$S"/upload/*; do
-	if [ -f "$_file" ]; then tell upload "${_file##*/}"; fi
+	if [ -f "$_file" ]; then note upload "${_file##*/}"; fi
 done
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
-	if [ -f "$_file" ] && read -r _sum <"$_file"; then tell release "${_file%/*} $_sum"; fi
+	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
 done
 if [ "$python" = 1 ]; then
+	_real=
 	for _name in python3 python3.14 python3.13 python3.12 python3.11; do
-		if _path=$(command -v $_name); then note python "$(readlink -f "$_path") $("$_path" -V 2>&1)"; fi
+		# python3 is usually a link to one of the others
+		if locate $_name && [ "$_path" != "$_real" ]; then
+			_real=$(readlink -f "$_path")
+			note python "$_real $("$_path" -V 2>&1)"
+		fi
 	done
 	if _libc=$(getconf GNU_LIBC_VERSION 2>/dev/null); then
 		note libc "$_libc"

@@ -2,16 +2,28 @@
 # mesos.py, which also sets the variables: what the inventory declares, and where the services' scripts are. See
 # host.sh for tell and note.
 
-# mesos_kind PROGRAM: the runtime that a program is of, `bundled` or `apache`; nothing for a missing program.
+# mesos_kind PROGRAM…: sets _kind, the runtime that each program is of, `bundled` or `apache`; nothing for a missing one.
 mesos_kind() {
-	if [ ! -f "$1" ]; then return; fi
-	if head -c 400 "$1" | grep -q mesosctl.runtime; then echo bundled; else echo apache; fi
+	_kind=
+	for _each; do
+		[ -f "$_each" ] || continue
+		if head -c 400 "$_each" | grep -q mesosctl.runtime; then _kind=${_kind}bundled; else _kind=${_kind}apache; fi
+	done
+}
+
+# mesos_value LINES NAME…: sets _value to that of the line `NAME=VALUE` for the first name that has one.
+mesos_value() {
+	_lines=$nl$1$nl _value=
+	shift
+	for _each; do
+		case $_lines in *"$nl$_each="*) _value=${_lines#*"$nl$_each="} _value=${_value%%"$nl"*} && return ;; esac
+	done
 }
 
 # mesos_started SERVICE: whether it may have run. Only a service that systemd has never started in this boot, although
 # it starts with the host, is known not to have.
 mesos_started() {
-	if grep -qx "started $1" "$S/manifest" 2>/dev/null || [ ! -d /run/systemd/system ]; then return 0; fi
+	if recorded "started $1" || [ ! -d /run/systemd/system ]; then return 0; fi
 	_show=$(systemctl show -p UnitFileState -p ExecMainStartTimestampMonotonic "$1.service" 2>/dev/null)
 	case "$nl$_show$nl" in *"${nl}ExecMainStartTimestampMonotonic=0$nl"*) ;; *) return 0 ;; esac
 	case "$nl$_show$nl" in *"${nl}UnitFileState=disabled$nl"*) return 0 ;; esac
@@ -80,14 +92,28 @@ mesos_rejects() {
 		_SYSTEMD_UNIT=mesos-agent.service 2>/dev/null | grep -q 'Incompatible agent info'
 }
 
+# mesos_ours SERVICE: whether mesosctl has written its unit or init script.
+mesos_ours() {
+	for _file in "/etc/systemd/system/$1.service" "/etc/init.d/$1"; do
+		if recorded "created $_file" || recorded "original $_file"; then return 0; fi
+	done
+	return 1
+}
+
+# mesos_links PATH FOLDER: whether PATH is a link into that folder.
+mesos_links() { [ -L "$1" ] && case $(readlink "$1") in "$2"/*) ;; *) false ;; esac; }
+
 # Running programs, if mesosctl has not written their services yet.
 # shellcheck disable=SC2086 # pairs of words
 set -- $mesos_ports
-_strangers=
+_strangers='' _sockets=''
 while [ $# -gt 1 ]; do
 	_found=
-	grep -qsE "^(created|original) /etc/(systemd/system/$1\.service|init\.d/$1)\$" "$S/manifest" ||
-		_found=$(servers_at "$1" "$2" | head -n 1)
+	if ! mesos_ours "$1"; then
+		# finding the process of a socket reads the open files of all processes, so first see whether the port is in use
+		[ -n "$_sockets" ] || _sockets="$(ss -Hltn 2>/dev/null) "
+		case $_sockets in *":$2 "*) _found=$(servers_at "$1" "$2" | head -n 1) ;; esac
+	fi
 	[ -z "$_found" ] || tell mesos_stranger "$1 $_found"
 	_strangers="$_strangers $1=${_found%% *} "
 	shift 2
@@ -118,19 +144,21 @@ for _program in mesos-master mesos-agent; do
 	read*) ;;
 	*) tell mesos_unread "$_program $_file"; continue ;;
 	esac
-	tell mesos_program "$_program $(mesos_kind "${_at:-$mesos_prefix}/sbin/$_program")"
-	printf '%s\n' "$_flags" | grep -iE "^(MESOS_($mesos_flags)|LIBPROCESS_SSL_(ENABLED|SUPPORT_DOWNGRADE))=" | sed "s/^/$n mesos_flag $_program /"
-	_dir=$(printf '%s\n' "$_flags" | sed -n -e 's/^MESOS_work_dir=//p' -e 's/^MESOS_WORK_DIR=//p')
-	[ $_program = mesos-master ] ||
-		mesos_seeks $_program "$(printf '%s\n' "$_flags" | sed -n -e 's/^MESOS_master=//p' -e 's/^MESOS_MASTER=//p')"
+	mesos_kind "${_at:-$mesos_prefix}/sbin/$_program"
+	tell mesos_program "$_program $_kind"
+	printf '%s\n' "$_flags" | sed -E -n "s/^(MESOS_($mesos_flags)|LIBPROCESS_SSL_(ENABLED|SUPPORT_DOWNGRADE))=/$n mesos_flag $_program &/Ip"
+	mesos_value "$_flags" MESOS_work_dir MESOS_WORK_DIR
+	_dir=$_value
+	mesos_value "$_flags" MESOS_master MESOS_MASTER
+	[ $_program = mesos-master ] || mesos_seeks $_program "$_value"
 	if [ $_program = mesos-master ]; then
 		if [ -n "$_pid" ] || mesos_started $_program; then tell mesos_started $_program; fi
 		[ ! -f "${_file%/*}/masters" ] || sed -n "s/^\([^#]\)/$n mesos_address \1/p" "${_file%/*}/masters"
-		_url=$(printf '%s\n' "$_flags" | sed -n -e 's/^MESOS_zk=//p' -e 's/^MESOS_ZK=//p')
-		[ -z "$_url" ] || mesos_zk $_program "$_url"
+		mesos_value "$_flags" MESOS_zk MESOS_ZK
+		[ -z "$_value" ] || mesos_zk $_program "$_value"
 		for _path in "$_dir" "$mesos_master_dir"; do
 			[ ! -s "$_path/registry" ] || tell mesos_data "$_path/registry"
-			[ -z "$(ls -A "$_path/replicated_log" 2>/dev/null)" ] || tell mesos_data "$_path/replicated_log"
+			[ ! -e "$_path/replicated_log" ] || [ -z "$(ls -A "$_path/replicated_log" 2>/dev/null)" ] || tell mesos_data "$_path/replicated_log"
 		done
 	elif [ -e "$_dir/meta/slaves/latest" ]; then
 		tell mesos_started $_program
@@ -162,12 +190,14 @@ done
 # Links into a release of mesosctl's own runtime are removed when another distribution is declared.
 for _program in mesos-master mesos-agent; do
 	_path=$mesos_prefix/sbin/$_program
-	case $(readlink "$_path" 2>/dev/null) in /opt/mesos/current/*) ;; *) tell mesos_present "$_program $(mesos_kind "$_path")" ;; esac
+	if ! mesos_links "$_path" /opt/mesos/current; then
+		mesos_kind "$_path"
+		note mesos_present "$_program $_kind"
+	fi
 done
-case $(readlink "$marathon/bin/start" 2>/dev/null) in
-/opt/mesos/*) tell mesos_present "marathon " ;;
-*) tell mesos_present "marathon $(mesos_kind "$marathon/bin/start")$(mesos_kind "$marathon/bin/marathon")" ;;
-esac
+_kind=
+mesos_links "$marathon/bin/start" /opt/mesos || mesos_kind "$marathon/bin/start" "$marathon/bin/marathon"
+note mesos_present "marathon $_kind"
 
 _start=
 [ ! -f "$marathon_unit" ] || _start=$(sed -n 's,^ExecStart=\(/.*/start-marathon\)$,\1,p' "$marathon_unit")
@@ -175,7 +205,8 @@ _start=
 _start=${_start:-$marathon/bin/start-marathon}
 if [ -f "$_start" ]; then
 	_home=${_start%/bin/start-marathon}
-	tell mesos_program "marathon $(mesos_kind "$_home/bin/start")"
+	mesos_kind "$_home/bin/start"
+	tell mesos_program "marathon $_kind"
 	! mesos_started marathon || tell mesos_started marathon
 	grep -E "^	--($marathon_flags)( |\$)" "$_start" | sed "s/^	--/$n marathon_flag /"
 	_url=$(sed -n 's/^	--zk \([^ ]*\).*/\1/p' "$_start" | tr -d "'")
@@ -196,6 +227,5 @@ if [ -n "$_pid" ]; then
 	[ -z "$_url" ] || mesos_zk marathon "$_url"
 fi
 # Everything that was installed here, whatever the present roles of the host are.
-grep -E '^(enabled|started) |/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$' "$S/manifest" 2>/dev/null |
-	grep -E "($components)(\.service|-env\.sh)?\$" | sed "s/^/$n mesos_record /"
-[ ! -f "$S/manifest" ] || sed -n "s/^package /$n mesos_package /p" "$S/manifest"
+[ ! -f "$S/manifest" ] || sed -E -n -e "s/^package /$n mesos_package /p; t" -e "/($components)(\.service|-env\.sh)?\$/!d" \
+	-e "\#^(enabled|started) |/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)\$#s/^/$n mesos_record /p" "$S/manifest"

@@ -109,18 +109,18 @@ zk_directory() {
 	tell zookeeper_directory "$1 $_snapshots $_logs $_commits $_is ${_free:-0} $_myid"
 }
 
-_servers=$(grep -sl 'org[.]apache[.]zookeeper[.]server' "$zk_proc"/[0-9]*/cmdline)
-# The configuration in place: ours; or that of a server which was set up elsewhere, with the data that the inventory names.
 zk_file=$zk_conf/zoo.cfg
-if [ -n "$zk_data" ] && ! grep -qs '^# Written by mesosctl' "$zk_file"; then
-	for _pid in $_servers; do
-		_pid=${_pid%/cmdline} _pid=${_pid##*/}
-		_config=$(zk_config "$_pid")
-		case $_config in /*) ;; *) continue ;; esac
-		if zk_local "$_pid" && zk_read "$_config" && [ "${_data%/}" = "$zk_data" ]; then zk_file=$_config; fi
-	done
-fi
 if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
+	_servers=$(grep -sl 'org[.]apache[.]zookeeper[.]server' "$zk_proc"/[0-9]*/cmdline)
+	# The configuration in place: ours; or that of a server which was set up elsewhere, with the data that the inventory names.
+	if [ -n "$zk_data" ] && ! grep -qs '^# Written by mesosctl' "$zk_file"; then
+		for _pid in $_servers; do
+			_pid=${_pid%/cmdline} _pid=${_pid##*/}
+			_config=$(zk_config "$_pid")
+			case $_config in /*) ;; *) continue ;; esac
+			if zk_local "$_pid" && zk_read "$_config" && [ "${_data%/}" = "$zk_data" ]; then zk_file=$_config; fi
+		done
+	fi
 	_data='' _log=''
 	if [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 		if zk_read "$zk_file" && zk_place "$_data" && zk_place "$_log"; then

@@ -175,7 +175,7 @@ lock() {
 	known_format
 	now=$(date +%s)
 	_line="$1 $2 $((now + $3)) $$ $4"
-	if (set -C && printf '%s\n' "$_line" >$L) 2>/dev/null; then return; fi
+	if [ ! -f $L ] && (set -C && printf '%s\n' "$_line" >$L) 2>/dev/null; then return; fi
 	_run= _controller= _until=0 _pid=0 _owner=
 	read -r _run _controller _until _pid _owner <$L || :
 	if [ "$_run" != "$1" ]; then
@@ -510,9 +510,9 @@ unarchive() {
 # notes INDEX TEXT: tells the lines `note: …` of what a check printed. Most print none, and processes cost time.
 notes() { case $2 in *"note: "*) printf '%s\n' "$2" | sed -n "s/^note: /$n $1 note /p" ;; esac; }
 
-# command_ INDEX CHECK APPLY NOTIFY
+# command_ INDEX CHECK APPLY NOTIFY: `exec` redirects, because bash would start another process for a nested subshell.
 command_() {
-	if _out=$( (eval "$2") 2>/dev/null); then
+	if _out=$(exec 2>/dev/null; eval "$2"); then
 		notes "$1" "$_out"
 		say "$1" ok
 		return
@@ -520,8 +520,8 @@ command_() {
 	notify "$1" "$4"
 	if [ "$w" = 0 ]; then say "$1" pending; return; fi
 	say "$1" begin
-	_out=$( (eval "$3") 2>&1) || fail "$1" "failed with status $?" "$_out"
-	_out=$( (eval "$2") 2>&1) || fail "$1" "was done, but its check still fails" "$_out"
+	_out=$(exec 2>&1; eval "$3") || fail "$1" "failed with status $?" "$_out"
+	_out=$(exec 2>&1; eval "$2") || fail "$1" "was done, but its check still fails" "$_out"
 	notes "$1" "$_out"
 	say "$1" changed
 }

@@ -19,7 +19,7 @@ program_of() {
 # servers: all processes that do such work, as `PID SERVICE UNIT`, `-` for none. Those in containers have their own files,
 # and are left out.
 servers() {
-	grep -lsE 'zookeeper|marathon|mesos' "${root-}"/proc/[0-9]*/cmdline | while read -r _file; do
+	grep -lsE 'zookeeper|marathon|mesos(-|ctl[.]runtime[.])(master|agent|slave)' "${root-}"/proc/[0-9]*/cmdline | while read -r _file; do
 		_pid=${_file%/cmdline} _pid=${_pid##*/}
 		_program=$(program_of "$_pid")
 		if [ -z "$_program" ]; then continue; fi

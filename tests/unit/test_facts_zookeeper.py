@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-FUNCTIONS = files("mesosctl.facts").joinpath("zookeeper.sh").read_text().partition("\n_servers=")[0]
+FUNCTIONS = files("mesosctl.facts").joinpath("zookeeper.sh").read_text().partition("\nzk_file=")[0]
 SERVER = "java\0org.apache.zookeeper.server.quorum.QuorumPeerMain\0/etc/zookeeper/conf/zoo.cfg\0"
 
 
