@@ -14,13 +14,12 @@ import shlex
 import time
 
 from mesosctl import facts
-from mesosctl.engine.check import probes
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
 from mesosctl.facts import Facts, ListeningPort, docker, mesos, ssh, zookeeper
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import Lock, assemble
+from mesosctl.resources.program import Lock, assemble, without_comments
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
@@ -63,6 +62,8 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
     body = [f"{variables}\n", _script()]
     if deep:
+        from mesosctl.engine.check import probes  # its package has all preflight checks
+
         body.append(probes.program(cluster, host))
     return assemble(body, nonce=nonce, write=lock is not None, lock=lock)
 
@@ -70,7 +71,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 @functools.cache
 def _script() -> str:
     folder = importlib.resources.files(facts)
-    return "".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", *TOPICS))
+    return without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", *TOPICS)))
 
 
 class FactsReader(PrintedValues):

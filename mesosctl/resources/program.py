@@ -1,9 +1,9 @@
 """Turns resources into one POSIX-sh program; `mesosctl.resources.reader` makes results of the lines it prints.
 
-The program is the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource inside `main() { … };
-main </dev/null`, so that a transfer that is cut off runs nothing. Consecutive files and directories are checked with
-one `sha256sum` and one `stat`; only differences cost further processes. Result lines begin with a random nonce, because
-login shells print what they like:
+The program is what it needs of the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource
+inside `main() { … }; main </dev/null`, so that a transfer that is cut off runs nothing. Consecutive files and
+directories are checked with one `sha256sum` and one `stat`; only differences cost further processes. Result lines begin
+with a random nonce, because login shells print what they like:
 
     NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
     NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE
@@ -42,6 +42,11 @@ from mesosctl.resources.types import (
 
 PARTS = ("prelude", "file_checks", "package_locks", "packages", "strangers", "services")
 """The files of the prelude."""
+
+_FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
+"""A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
+_WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
+"""A word that can be a command, unlike a variable or a part of a path."""
 
 STATE_DIR = "/var/lib/mesosctl"
 """The host's folder for everything that `reset` needs; S in the prelude."""
@@ -113,21 +118,44 @@ def _log_words(resources: Sequence[Resource], lock: Lock) -> str:
 def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None = None, unlock: bool = False) -> str:
     """Assemble a whole program from some steps: the prelude before them, the host's lock around them, and the line
     `NONCE end` at the end of the output."""
-    parts = [_prelude(), "main() {\n", f"n={nonce} w={int(write)}\n"]
+    parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
     if lock:
         parts.append(f"lock {_words(lock.run, lock.controller, str(lock.seconds), lock.owner)}\n")
     parts += body
     if lock and unlock:
         parts.append(f"unlock {_q(lock.run)}\n")
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null\n')
-    return "".join(parts)
+    return "".join([_prelude(frozenset().union(*map(_calls, parts))), *parts])
+
+
+def without_comments(script: str) -> str:
+    """A script without its blank lines and comment lines. No quoted text in it may have such lines."""
+    return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
 @functools.cache
-def _prelude() -> str:
+def _library() -> tuple[str, dict[str, str]]:
+    """The statements of the prelude, and the definitions of its functions by name."""
     folder = importlib.resources.files(__package__)
-    text = "".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS)
-    return "".join(line for line in text.splitlines(keepends=True) if not re.match(r"\s*#|\s*$", line))
+    text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS))
+    return _FUNCTION.sub("", text), {match[1]: match[0] for match in _FUNCTION.finditer(text)}
+
+
+@functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
+def _calls(text: str) -> frozenset[str]:
+    """The functions of the prelude that a text may call: all whose name is a word of it."""
+    return frozenset(_library()[1].keys() & _WORD.findall(text))
+
+
+@functools.cache
+def _prelude(called: frozenset[str]) -> str:
+    """The prelude with these functions and those that they call. Every program of a run carries its own copy, and bash
+    reads it one byte at a time."""
+    statements, functions = _library()
+    needed = called.union(*(_calls(functions[name]) for name in called))
+    if needed != called:
+        return _prelude(needed)
+    return statements + "".join(text for name, text in functions.items() if name in needed)
 
 
 def _steps(resources: Sequence[Resource], revert: bool) -> Iterator[str]:

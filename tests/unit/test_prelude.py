@@ -1,0 +1,36 @@
+"""A program carries the functions of the prelude that it calls, and few others."""
+
+import re
+import subprocess
+from importlib.resources import files
+
+import pytest
+
+from mesosctl.resources.program import PARTS, assemble
+
+DEFINITION = re.compile(r"^(\w+)\(\)", re.MULTILINE)
+FUNCTIONS = DEFINITION.findall("".join(files("mesosctl.resources").joinpath(f"{n}.sh").read_text() for n in PARTS))
+
+
+def carried(body: str) -> set[str]:
+    return set(DEFINITION.findall(assemble([f"{body}\n"], nonce="n", write=False))) - {"main"}
+
+
+def test_every_function_is_left_out_unless_it_is_called() -> None:
+    assert carried(":") == {"speak"}
+    assert [name for name in FUNCTIONS if name not in carried(name)] == []
+
+
+def test_functions_bring_those_that_they_call() -> None:
+    assert carried("strangers marathon 8080") >= {"servers_at", "servers", "program_of", "command_line"}
+
+
+@pytest.mark.parametrize("call", ["$(label)", "a&&label", "a|label;b", "eval 'label'", "label>x", "patiently 1 label"])
+def test_a_call_is_found_wherever_it_stands(call: str) -> None:
+    assert "label" in carried(call)
+
+
+@pytest.mark.parametrize("shell", ["dash", "bash"])
+def test_the_whole_prelude_is_valid(shell: str) -> None:
+    program = assemble([f": {' '.join(FUNCTIONS)}\n"], nonce="n", write=False)
+    assert subprocess.run([shell], input=program, capture_output=True, text=True, check=True).stdout == "n end\n"
