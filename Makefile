@@ -7,7 +7,7 @@ FOR_HOSTS := chromium vagrant
 
 .PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint bench bench-runtime chaos clean
 
-demo: $(VENV)/.ready system  ## Five local hosts, bootstrapped to a running cluster with the guide's nginx app on it
+demo: system $(VENV)/.dev  ## Five local hosts, bootstrapped to a running cluster with the guide's nginx app on it
 	$(BIN)/mesosctl lab up --name $(LAB) --hosts 5 --inventory $(LAB).yaml
 	$(BIN)/mesosctl validate $(LAB).yaml
 	$(BIN)/mesosctl bootstrap $(LAB).yaml --yes
@@ -16,7 +16,7 @@ demo: $(VENV)/.ready system  ## Five local hosts, bootstrapped to a running clus
 	$(BIN)/python -m tests.demo $(LAB).yaml
 	@echo "Look around with: $(BIN)/mesosctl lab ssh --name $(LAB) h1. Remove the hosts with: make demo-down"
 
-demo-down: $(VENV)/.ready
+demo-down: $(VENV)/.dev
 	$(BIN)/mesosctl lab down --name $(LAB)
 	rm -f $(LAB).yaml
 
@@ -48,13 +48,13 @@ lint: $(VENV)/.ready
 	$(BIN)/mypy
 	LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH $(BIN)/ansible-lint --offline roles
 
-bench: $(VENV)/.ready system bench-runtime  ## Speed beside ansible-core, pyinfra and plain ssh, and that of the runtime
+bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfra and plain ssh, and that of the runtime
 	python3 -m venv $(VENV)/peers
 	$(VENV)/peers/bin/pip install --quiet '.[bench]'
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
 	$(BIN)/python -m tests.bench.growth
 
-bench-runtime: $(VENV)/.ready system  ## Speed of the bundled master, agent and Marathon; simulated agents
+bench-runtime: system $(VENV)/.ready  ## Speed of the bundled master, agent and Marathon; simulated agents
 	$(BIN)/python -m tests.bench.tasks --json bench-tasks.json
 	$(BIN)/python -m tests.bench.app --json bench-app.json
 	$(BIN)/python -m tests.bench.listening
@@ -64,7 +64,7 @@ bench-runtime: $(VENV)/.ready system  ## Speed of the bundled master, agent and 
 	$(BIN)/python -m tests.bench.marathon --json bench-marathon.json
 	$(BIN)/python -m tests.bench.health --json bench-health.json
 
-chaos: $(VENV)/.ready system  ## What faults do to a cluster that works meanwhile; FAULTS="kill-master disk-agent" for some
+chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhile; FAULTS="kill-master disk-agent" for some
 	sh tests/install-system-packages.sh libfaketime
 	$(BIN)/python -m tests.chaos --json chaos.json $(FAULTS)
 

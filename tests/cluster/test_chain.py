@@ -10,8 +10,6 @@ import pty
 import re
 import shutil
 import subprocess
-import sysconfig
-import venv
 import xml.etree.ElementTree as Xml
 from collections.abc import Iterator
 from pathlib import Path
@@ -30,7 +28,7 @@ CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples")
 EDITS = """sed -i -e 's|# key: .*|key: {key}|' -e 's/^# selinux:/selinux:/' "$1\""""
 """What a person changes in the inventory: the key that opens the hosts, and SELinux' mode."""
 PROMISED: dict[str, tuple[ExitCode, str]] = {
-    "pip install .": (ExitCode.OK, ""),
+    "pipx install .": (ExitCode.OK, ""),
     "mesosctl init": (ExitCode.OK, "inventory.yaml written"),
     "$EDITOR inventory.yaml": (ExitCode.OK, ""),
     "mesosctl validate": (ExitCode.OK, "valid, cluster mesos with 5 hosts"),
@@ -48,16 +46,13 @@ PROMISED: dict[str, tuple[ExitCode, str]] = {
 
 def chain() -> list[str]:
     """The commands of the README from the installation on, without their comments."""
-    block = re.search(r"^( {4}pip install \.\n(?: {4}.*\n)+)", (ROOT / "README.md").read_text(), re.MULTILINE)
-    assert block
-    return [line.partition(" #")[0].strip() for line in block[1].splitlines()]
+    readme = (ROOT / "README.md").read_text()
+    lines = re.findall(r"^ {4}((?:pipx|mesosctl|\$EDITOR) .*)", readme, re.MULTILINE)
+    return [line.partition(" #")[0].strip() for line in lines if not line.startswith("mesosctl dev")]
 
 
 class Desk:
-    """A folder with a clone of the repository and a virtual environment, and a person before a terminal, who says yes.
-
-    The environment has what mesosctl needs from the one that the test runs in, but its mesosctl is what `pip` installs.
-    """
+    """A folder with a clone of the repository, and a person at a terminal who answers yes."""
 
     def __init__(self, folder: Path, hosts: Lab) -> None:
         self.folder = folder / "mesosctl"
@@ -67,17 +62,16 @@ class Desk:
                 shutil.copytree(ROOT / name, self.folder / name, ignore=shutil.ignore_patterns("__pycache__"))
             else:
                 shutil.copy(ROOT / name, self.folder / name)
-        environment, editor = folder / "environment", folder / "editor"
-        venv.create(environment, with_pip=False, symlinks=True)
-        there = sysconfig.get_path("purelib")
-        Path(sysconfig.get_path("purelib", vars={"base": str(environment)}), "there.pth").write_text(f"{there}\n")
-        program(environment / "bin" / "pip", 'exec "${0%/*}/python" -m pip "$@"')
-        program(editor, EDITS.format(key=hosts.key))
+        editor = folder / "editor"
+        editor.write_text(f"#!/bin/sh\n{EDITS.format(key=hosts.key)}\n")
+        editor.chmod(0o755)
         self._environment = {
-            **os.environ,
+            **{name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
             "EDITOR": str(editor),
             "MESOSCTL_STATE": str(folder / "state"),
-            "PATH": f"{environment / 'bin'}:{os.environ['PATH']}",
+            "PIPX_HOME": str(folder / "pipx"),
+            "PIPX_BIN_DIR": str(folder / "bin"),
+            "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
         }
 
     def type(self, command: str, expect: ExitCode) -> str:
@@ -102,9 +96,6 @@ class Desk:
         return done.stdout
 
 
-def program(path: Path, script: str) -> None:
-    path.write_text(f"#!/bin/sh\n{script}\n")
-    path.chmod(0o755)
 
 
 @pytest.fixture
