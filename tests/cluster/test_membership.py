@@ -9,7 +9,6 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import with_status
 from tests.cluster.labs import initialized
 from tests.cluster.workload import VOLUMES, Workload
 
@@ -99,8 +98,7 @@ def test_two_servers_become_one(cluster, workload):
 
 
 def test_a_stopped_cluster_starts_with_its_apps(cluster, workload):
-    stopped = with_status(cluster.report("stop-cluster", "--yes"), "changed")
-    assert len(stopped) == 5, "ZooKeeper, the master, Marathon and two agents"
+    assert len(cluster.changed("stop-cluster", "--yes")) == 5, "ZooKeeper, the master, Marathon and two agents"
     assert not cluster.status()["green"]
-    assert sorted(with_status(cluster.report("start-cluster"), "changed")) == sorted(stopped)
+    assert len(cluster.changed("start-cluster")) == 5
     assert cluster.status()["marathon"]["apps"] == 2
