@@ -1,0 +1,111 @@
+"""What a run costs a host, in counts that do not depend on the machine's load: processes, SSH sessions and bytes."""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+import tempfile
+import threading
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+from unittest import mock
+
+from mesosctl.cli import root
+from mesosctl.transport.session import CommandSession
+from mesosctl.transport.ssh import SshConnection
+
+if TYPE_CHECKING:
+    from tests.cluster.conftest import Cluster
+
+
+@dataclass
+class Cost:
+    """The cost of one run to one host, or the most that it may cost."""
+
+    processes: int = 0
+    """All that descend from sshd, including those of the login. Threads do not count."""
+    sessions: int = 0
+    sent: int = 0
+    """Bytes of programs and files."""
+    programs: Counter[str] = field(default_factory=Counter)
+    """How often each program was executed: where to look when there are too many processes."""
+
+    def within(self, budget: Cost) -> bool:
+        return self.processes <= budget.processes and self.sessions <= budget.sessions and self.sent <= budget.sent
+
+
+CLUSTER = {
+    ("bootstrap", "--yes"): Cost(processes=440, sessions=17, sent=335_000),
+    ("plan",): Cost(processes=325, sessions=10, sent=240_000),
+    ("status",): Cost(processes=200, sessions=1, sent=18_500),
+}
+"""Budgets of a secured host that runs ZooKeeper, a master, an agent and Marathon, when there is nothing to change.
+One session of `bootstrap` is the dry run before the canary, which only a cluster with several agents has."""
+
+
+def assert_within_budgets(cluster: Cluster) -> None:
+    """Run the commands of `CLUSTER` on a bootstrapped and running cluster, and check what each costs every host."""
+    sshds = {host.name: _sshd(cluster, host.container) for host in cluster.lab.hosts}
+    for command, budget in CLUSTER.items():
+        with mock.patch.dict(os.environ, cluster.environment()), counting(sshds) as costs:
+            assert not root.main(command, standalone_mode=False), f"{command[0]} failed, or found changes"
+        over = {name: cost for name, cost in costs.items() if not cost.within(budget)}
+        assert not over, f"{command[0]} exceeds its budget {budget}: {over}"
+
+
+@contextmanager
+def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
+    """Count what this process asks of hosts, given their sshds' process ids by name. Read the costs afterwards."""
+    costs = {name: Cost() for name in sshds}
+    cost_of: dict[CommandSession, Cost] = {}
+    begin, send = SshConnection._begin, CommandSession.send
+
+    def counted_begin(connection: SshConnection, *arguments: Any) -> CommandSession:
+        session = begin(connection, *arguments)
+        cost_of[session] = costs[connection._host.name]
+        cost_of[session].sessions += 1
+        return session
+
+    def counted_send(session: CommandSession, data: bytes) -> bool:
+        cost_of[session].sent += len(data)
+        return send(session, data)
+
+    with ExitStack() as stack:
+        for name, pid in sshds.items():
+            stack.enter_context(_traced(pid, costs[name]))
+        stack.enter_context(mock.patch.object(SshConnection, "_begin", counted_begin))
+        stack.enter_context(mock.patch.object(CommandSession, "send", counted_send))
+        yield costs
+
+
+@contextmanager
+def _traced(pid: int, cost: Cost) -> Iterator[None]:
+    with tempfile.TemporaryDirectory() as folder:
+        # A file for each process, so that no call is split over two lines. Only successful calls, because the kernel
+        # restarts a fork that a signal interrupts.
+        command = ["strace", "-ff", "-z", "-e", "trace=process", "-o", f"{folder}/trace", "-p", str(pid)]
+        with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as strace:
+            assert strace.stderr
+            try:
+                first_line = strace.stderr.readline()
+                assert "attached" in first_line, first_line
+                # It names every further process too, and would stop them all at a full pipe.
+                threading.Thread(target=strace.stderr.read, daemon=True).start()
+                yield
+            finally:
+                strace.terminate()
+                strace.wait()
+        calls = "".join(file.read_text(errors="replace") for file in Path(folder).iterdir())
+    cost.processes = len(re.findall(r"(?m)^(?:v?fork|clone3?)\((?!.*CLONE_THREAD)", calls))
+    cost.programs.update(re.findall(r'(?m)^execve\("[^"]*?([^"/]*)"', calls))
+
+
+def _sshd(cluster: Cluster, container: str) -> int:
+    """The process id, on this machine, of a lab host's listening sshd."""
+    processes = cluster.lab.docker.run("top", container, "-o", "pid,args").splitlines()
+    return next(int(line.split()[0]) for line in processes if "[listener]" in line)
