@@ -16,7 +16,7 @@ try:
     import hypothesis
     import jsonschema  # noqa: F401
 
-    from tests.scheduling import Groups, assign_tier, turn
+    from tests.scheduling import SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
@@ -44,6 +44,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         assign_tier(item)
     if "PYTEST_XDIST_WORKER" in os.environ:
         items.sort(key=turn)
+
+
+@pytest.hookimpl(trylast=True)
+def pytest_runtest_teardown(item: pytest.Item, nextitem: pytest.Item | None) -> None:
+    """Remove a shared lab after its group's last test, so that a worker has one lab at a time."""
+    group = group_of(item.nodeid)
+    if group in SHARED and nextitem and group_of(nextitem.nodeid) != group:
+        item.session._setupstate.teardown_exact(None)  # pytest has no public way to end the session's fixtures
 
 
 @pytest.hookimpl(optionalhook=True)

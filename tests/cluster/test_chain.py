@@ -1,6 +1,7 @@
 """The chain of the README, typed as it stands there: an installed package, five bare hosts, the guide's app, `verify`.
 
-Only the addresses differ, and `verify` writes a report for the test to read, too.
+Only the addresses differ, and `verify` writes a report for the test to read, too. At the end, runs that have
+nothing to change must stay within their budgets.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ import pytest
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
-from tests.cluster.conftest import eventually, page
+from tests.bench.budgets import assert_within_budgets
+from tests.cluster.conftest import Cluster, eventually, page
 from tests.conftest import temporary_lab
 
 ROOT = Path(__file__).parents[2]
@@ -68,7 +70,6 @@ class Desk:
         self._environment = {
             **{name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
             "EDITOR": str(editor),
-            "MESOSCTL_STATE": str(folder / "state"),
             "PIPX_HOME": str(folder / "pipx"),
             "PIPX_BIN_DIR": str(folder / "bin"),
             "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
@@ -128,3 +129,5 @@ def test_the_chain_of_the_readme(hosts: Lab, tmp_path: Path) -> None:
     report = Xml.parse(desk.folder / "report.xml").getroot()
     found = {suite.get("name"): (suite.get("failures"), suite.get("errors")) for suite in report}
     assert found == dict.fromkeys([*names, "cluster"], ("0", "0"))
+
+    assert_within_budgets(Cluster(hosts, desk.folder / "inventory.yaml"))
