@@ -1,10 +1,12 @@
 """Writes and reads backups of the store: tar files with a member for each value, named after its key.
 
-If the first member is called `format`, which is no key, the backup has a later format (see `formats`).
+If the first member is called `format`, which is no key, the backup has a later format (see `formats`). The checksum
+is a comment in the tar file's header, where releases that know nothing of it pass over it.
 """
 
 from __future__ import annotations
 
+import hashlib
 import io
 import os
 import tarfile
@@ -12,9 +14,14 @@ from collections.abc import Mapping
 from pathlib import Path
 from urllib.parse import quote, unquote
 
+from mesosctl.runtime.marathon.store.records import is_key
 from mesosctl.runtime.stored_data import UnknownFormatError
 
 _MARKER = "format"
+_CHECKSUM = "comment"
+"""The keyword in the pax header."""
+_END = bytes(2 * tarfile.BLOCKSIZE)
+"""What follows the last member of every tar file."""
 
 
 def write_backup(path: str, values: Mapping[str, bytes]) -> None:
@@ -22,7 +29,7 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
     unfinished = Path(f"{path}.{os.getpid()}")
     try:
         with open(os.open(unfinished, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-            with tarfile.open(fileobj=file, mode="w") as tar:
+            with tarfile.open(fileobj=file, mode="w", pax_headers={_CHECKSUM: _checksum(values)}) as tar:
                 for key, value in sorted(values.items()):
                     member = tarfile.TarInfo(quote(key, safe=""))
                     member.size = len(value)
@@ -35,13 +42,30 @@ def write_backup(path: str, values: Mapping[str, bytes]) -> None:
 
 
 def read_backup(path: str) -> dict[str, bytes]:
-    """Read a backup. Raises OSError, UnknownFormatError, and tarfile.TarError if the file is not a backup."""
+    """Read a whole backup. Raises OSError, UnknownFormatError, and tarfile.TarError if the file is anything else."""
     values = {}
-    with tarfile.open(path, "r:") as tar:
+    with open(path, "rb") as file, tarfile.open(fileobj=file, mode="r:") as tar:
         for member in tar:
-            file = tar.extractfile(member)
-            if file is not None and member.name == _MARKER:
-                raise UnknownFormatError(path, file.read())
-            if file is not None:
-                values[unquote(member.name)] = file.read()
+            content = tar.extractfile(member)
+            if content is not None and member.name == _MARKER:
+                raise UnknownFormatError(path, content.read())
+            if content is not None:
+                values[unquote(member.name)] = content.read()
+        file.seek(tar.offset)
+        if file.read(len(_END)) != _END:
+            raise tarfile.ReadError(f"{path} is truncated or damaged")
+        checksum = tar.pax_headers.get(_CHECKSUM, "")
+    if checksum.startswith("sha256:"):
+        if checksum != _checksum(values):
+            raise tarfile.ReadError(f"{path} is damaged: its checksum does not match")
+    elif not values or not all(map(is_key, values)):
+        raise tarfile.ReadError(f"{path} is not a backup of Marathon")
     return values
+
+
+def _checksum(values: Mapping[str, bytes]) -> str:
+    digest = hashlib.sha256()
+    for key, value in sorted(values.items()):
+        digest.update(f"{quote(key, safe='')} {len(value)}\n".encode())
+        digest.update(value)
+    return f"sha256:{digest.hexdigest()}"

@@ -121,5 +121,10 @@ def read(value: bytes, kind: type[T]) -> T:
     return msgspec.json.decode(text, type=kind)
 
 
+def is_key(name: str) -> bool:
+    prefixes = (APP, POD, GROUP, CHANGE, INSTANCE, DEPLOYMENT, FAILURE)
+    return name in (FRAMEWORK, SUBSCRIBERS) or name.startswith(prefixes)
+
+
 def definition_key(prefix: str, id: str, version: str) -> str:
     return f"{prefix}{id}@{version}"

@@ -81,27 +81,37 @@ class Writer:
     async def _take_over(self, handover: records.Handover, values: dict[str, bytes]) -> None:
         """Back up and restore as `hand_over` was asked to. If a file cannot be read or written, the store stays as
         it is."""
-        changes: Values = {records.HANDOVER: None}
+        restored = None
         try:
             if handover.backup is not None:
                 await asyncio.to_thread(write_backup, handover.backup, values)
                 log.info("All that is stored is also in %s", handover.backup)
             if handover.restore is not None:
-                restored = await asyncio.to_thread(read_backup, handover.restore)
-                self._check_restored(restored)
-                self.archive = Archive(restored, self._max_versions)
-                changes |= {**dict.fromkeys(values.keys() - restored.keys()), **restored}
-                log.info("All that is stored is what was in %s", handover.restore)
+                found = await asyncio.to_thread(read_backup, handover.restore)
+                self.archive, restored = self._checked(found, handover.restore), found
         except (OSError, tarfile.TarError, zlib.error, msgspec.MsgspecError, UnknownFormatError) as error:
             log.error("Cannot do what the last leader was asked for: %s", error)
-        await self._storage.apply(changes)
+        if restored is not None:
+            # A storage may write in parts. If this leader ends halfway, the next one restores again, and must not
+            # replace the backup with what it finds.
+            await self._storage.apply({records.HANDOVER: records.write(records.Handover(restore=handover.restore))})
+            changes: Values = {**dict.fromkeys(values.keys() - restored.keys()), **restored}
+            await self._storage.apply(dict(sorted(changes.items(), key=_order)))
+            log.info("All that is stored is what was in %s", handover.restore)
+        await self._storage.apply({records.HANDOVER: None})
 
-    def _check_restored(self, values: dict[str, bytes]) -> None:
-        """Raises OSError if a value is too large."""
+    def _checked(self, values: dict[str, bytes], path: str) -> Archive:
+        """The archive of a backup's values, once it is certain that Marathon can store them and start with them."""
         most = self._max_value_bytes
         for key, value in values.items():
             if most is not None and len(value) > most:
                 raise OSError(f"{key} takes {len(value)} bytes; the limit is {most} (--zk_max_node_size)")
+        archive = Archive(values, self._max_versions)
+        try:
+            archive.snapshot()
+        except KeyError as error:
+            raise OSError(f"{path} is incomplete: it lacks {error}") from None
+        return archive
 
     async def close(self) -> None:
         await self._storage.close()
