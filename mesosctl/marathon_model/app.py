@@ -321,6 +321,14 @@ class App(msgspec.Struct, frozen=True):
         return (self.container.portMappings or ()) if self.container else ()
 
     @property
+    def host_ports(self) -> tuple[int | None, ...]:
+        """What each of its ports needs of an agent: this port, any port (0), or none (None)."""
+        return tuple(
+            (port.port if self.requirePorts else 0) if isinstance(port, PortDefinition) else port.hostPort
+            for port in self.ports
+        )
+
+    @property
     def service_ports(self) -> tuple[int, ...]:
         return tuple(port.port if isinstance(port, PortDefinition) else port.servicePort for port in self.ports)
 

@@ -261,6 +261,11 @@ class Pod(msgspec.Struct, frozen=True):
         return ()
 
     @property
+    def host_ports(self) -> tuple[int | None, ...]:
+        """What each of its endpoints needs of an agent: this port, any port (0), or none (None)."""
+        return tuple(endpoint.hostPort for endpoint in self.endpoints)
+
+    @property
     def service_ports(self) -> tuple[int, ...]:
         return ()
 

@@ -27,7 +27,7 @@ from mesosctl.marathon_model.app import (
 )
 from mesosctl.marathon_model.errors import Violation
 from mesosctl.marathon_model.group import ROOT, Group, RunSpec, cycle, run_specs, walk, well_formed
-from mesosctl.marathon_model.pod import ContainerResources, ExecutorResources, Pod, PodConstraint
+from mesosctl.marathon_model.pod import Pod, PodConstraint
 
 MAX_INT = 2**31 - 1
 LARGEST_AMOUNT = 2**53
@@ -426,7 +426,7 @@ def validate_group(root: Group, before: Group | None = None) -> list[Violation]:
     if before is not None and before is not root:
         old = run_specs(before)
         for id, spec in run_specs(root).items():
-            if spec is not old.get(id, spec) and spec.resident:
+            if spec is not old.get(id, spec) and old[id].resident:
                 wrong.extend(_resident_change(old[id], spec))
     return wrong
 
@@ -438,33 +438,26 @@ def _ids(group: Group) -> Iterator[Violation]:
 
 
 def _resident_change(old: RunSpec, new: RunSpec) -> Iterator[Violation]:
-    """Violations of changes that a resident app cannot make: its instances keep what is reserved for them."""
-    if not old.resident:
-        return
-    if isinstance(old, Pod) or isinstance(new, Pod):
-        yield from _resident_pod_change(old, new)
-        return
-    if set(map(repr, old.volumes)) != set(map(repr, new.volumes)):
-        yield Violation("/container/volumes", f"the volumes of {new.id}, which is resident, cannot be changed")
-    for name in ("cpus", "mem", "disk", "gpus"):
-        if getattr(old, name) != getattr(new, name):
-            yield Violation(f"/{name}", f"the resources of {new.id}, which is resident, cannot be changed")
-
-
-def _resident_pod_change(old: RunSpec, new: RunSpec) -> Iterator[Violation]:
-    if not isinstance(old, Pod) or not isinstance(new, Pod):
+    """Violations of changes that a resident app or pod cannot make: its instances keep what is reserved for them."""
+    if type(old) is not type(new):
         yield Violation("/", f"{new.id}, which is resident, cannot become something else")
         return
-    if set(map(repr, old.volumes)) != set(map(repr, new.volumes)):
-        yield Violation("/volumes", f"the volumes of {new.id}, which is resident, cannot be changed")
-    for path, what in (("/executorResources", _executor), ("/containers", _containers)):
-        if what(old) != what(new):
-            yield Violation(path, f"the resources of {new.id}, which is resident, cannot be changed")
+    for (path, what, before), (_, _, after) in zip(_reserved(old), _reserved(new), strict=True):
+        if before != after:
+            yield Violation(path, f"the {what} of {new.id}, which is resident, cannot be changed")
 
 
-def _executor(pod: Pod) -> ExecutorResources:
-    return pod.executorResources
-
-
-def _containers(pod: Pod) -> list[ContainerResources]:
-    return [container.resources for container in pod.containers]
+def _reserved(spec: RunSpec) -> Iterator[tuple[str, str, object]]:
+    """Everything that an instance's reservation is made for: the field's path, its name in messages, and the value."""
+    volumes = set(map(repr, spec.volumes))
+    ports = sorted(port for port in spec.host_ports if port is not None)
+    if isinstance(spec, Pod):
+        yield "/volumes", "volumes", volumes
+        yield "/executorResources", "resources", spec.executorResources
+        yield "/containers", "resources", [container.resources for container in spec.containers]
+        yield "/containers", "host ports", ports
+        return
+    yield "/container/volumes", "volumes", volumes
+    for name in ("cpus", "mem", "disk", "gpus"):
+        yield f"/{name}", "resources", getattr(spec, name)
+    yield "/portDefinitions" if spec.network == "host" else "/container/portMappings", "host ports", ports

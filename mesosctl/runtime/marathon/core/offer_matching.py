@@ -10,7 +10,7 @@ from enum import StrEnum
 from random import Random
 from typing import NamedTuple
 
-from mesosctl.marathon_model import App, Constraint, Pod, PodContainer, PortDefinition, RunSpec, allows
+from mesosctl.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
 from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
@@ -193,7 +193,7 @@ class Matcher:
 def demands(spec: RunSpec) -> tuple[Demand, ...]:
     """The demands of an instance: one for an app; for a pod, its executor's and one for each container."""
     if not isinstance(spec, Pod):
-        return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, _app_ports(spec)),)
+        return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
     own = spec.executorResources
     containers = (
         Demand(each.resources.cpus, each.resources.mem, each.resources.disk, each.resources.gpus, _pod_ports(each))
@@ -204,13 +204,6 @@ def demands(spec: RunSpec) -> tuple[Demand, ...]:
 
 def _pod_ports(container: PodContainer) -> tuple[int | None, ...]:
     return tuple(endpoint.hostPort for endpoint in container.endpoints)
-
-
-def _app_ports(app: App) -> tuple[int | None, ...]:
-    return tuple(
-        (port.port if app.requirePorts else 0) if isinstance(port, PortDefinition) else port.hostPort
-        for port in app.ports
-    )
 
 
 def _ordered(reasons: Collection[Reason]) -> tuple[Reason, ...]:
