@@ -84,7 +84,10 @@ def named(definition: Definition, id: str | None) -> Definition:
         raise UsageError("a definition without an id", where=definition.source, fix="add one, or use --id")
     if "containers" in definition.body:
         raise UsageError(f"{own} is a pod, not an app", where=definition.source, fix="send pods to /v2/pods")
-    return Definition(definition.source, {**definition.body, "id": "/" + own.strip("/")})
+    body = {**definition.body, "id": "/" + own.strip("/")}
+    if definition.is_group:
+        body.pop("version", None)  # an exported group has one, which to Marathon means "go back to that version"
+    return Definition(definition.source, body)
 
 
 def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:

@@ -54,6 +54,7 @@ from mesosctl.marathon_model.group import (
 )
 from mesosctl.marathon_model.group_parser import (
     GroupReader,
+    earlier_version,
     parse_group,
     parse_pod,
     scaled,
@@ -117,6 +118,7 @@ __all__ = [
     "config_version",
     "dependencies",
     "dependency_order",
+    "earlier_version",
     "find_app",
     "find_group",
     "find_pod",

@@ -47,6 +47,7 @@ class GroupForm(msgspec.Struct, frozen=True):
     groups: tuple[dict[str, Any], ...] | None = None
     dependencies: tuple[str, ...] | None = None
     scaleBy: float | None = None
+    version: str | None = None
 
 
 class GroupReader(msgspec.Struct, frozen=True):
@@ -64,13 +65,28 @@ def parse_group(raw: object, *, base: str = ROOT, reader: GroupReader | None = N
     return _updated(Group(absolute(form.id, base)), form, reader or GroupReader())
 
 
+def earlier_version(raw: object) -> str | None:
+    """The version that a change of a group goes back to, if it does. Raises InvalidJson, ValidationError."""
+    return _change(raw).version
+
+
+def _change(raw: object) -> GroupForm:
+    """Read a change. `version` and `scaleBy` would override the rest of it, so each must stand alone."""
+    form = read(raw, GroupForm)
+    given = [name for name in form.__struct_fields__ if name != "id" and getattr(form, name) is not None]
+    for name in ("version", "scaleBy"):
+        if name in given and len(given) > 1:
+            raise ValidationError(Violation(f"/{name}", "not allowed in conjunction with other properties."))
+    return form
+
+
 def update_group(root: Group, id: str, raw: object, *, reader: GroupReader | None = None) -> Group:
     """The tree after a change of one of its groups, which is created if it does not exist.
 
     With `scaleBy` the instances of all apps in the group are multiplied, and nothing else changes. `version` is not
     handled here: going back to a version needs the store. Raises InvalidJson, ValidationError.
     """
-    form = read(raw, GroupForm)
+    form = _change(raw)
     old = find_group(root, id)
     if form.scaleBy is None:
         return put(root, _updated(old or Group(id), form, reader or GroupReader()))

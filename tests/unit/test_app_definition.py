@@ -335,3 +335,8 @@ def test_examples_are_definitions(name: str) -> None:
 def test_a_command_is_an_app_without_a_definition() -> None:
     assert named(of_command("date", None), "/now").body == {"id": "/now", "cmd": "date", "cpus": 0.1, "mem": 64}
     assert of_command(None, "nginx").body["container"] == {"type": "DOCKER", "docker": {"image": "nginx"}}
+
+
+def test_an_exported_group_is_run_as_written_and_not_as_its_version_was(tmp_path):
+    [found] = read(write(tmp_path, '{"id": "/g", "version": "2026-01-01T00:00:00.000Z", "apps": []}'))
+    assert named(found, None).body == {"id": "/g", "apps": []}

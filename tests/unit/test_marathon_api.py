@@ -201,6 +201,17 @@ async def test_a_locked_app_is_changed_by_force_only(api: Api) -> None:
 
 
 @api_test
+async def test_a_group_that_is_sent_back_with_its_version_is_not_rolled_back(api: Api) -> None:
+    await api("POST", "/v2/groups", {"id": "g", "apps": [APP | {"id": "web", "instances": 0}]})
+    exported = (await api("GET", "/v2/groups/g")).json
+    await api("POST", "/v2/apps", APP | {"id": "/g/db", "instances": 0})
+    for change, path in ((exported, "/version"), ({"scaleBy": 2, "apps": []}, "/scaleBy")):
+        refused = await api("PUT", "/v2/groups/g?force=true", change)
+        assert (refused.status, refused.json["details"][0]["path"]) == (422, path)
+    assert [app["id"] for app in (await api("GET", "/v2/apps")).json["apps"]] == ["/g/db", "/g/web"]
+
+
+@api_test
 async def test_groups(api: Api) -> None:
     dry = await api("PUT", "/v2/groups/g?dryRun=true", {"apps": [APP | {"id": "a"}]})
     assert [step["actions"][0]["action"] for step in dry.json["steps"]] == ["StartApplication", "ScaleApplication"]

@@ -18,6 +18,7 @@ from mesosctl.marathon_model import (
     absolute,
     apps,
     assign_service_ports,
+    earlier_version,
     find_app,
     find_group,
     put,
@@ -138,8 +139,7 @@ class Groups:
     def _updated(self, root: Group, id: str, raw: dict[str, Any]) -> Group:
         if find_app(root, id) is not None:
             raise ApiError(409, f"An app with the path {id} already exists.")
-        version = raw.get("version")
-        if isinstance(version, str):
+        if (version := earlier_version(raw)) is not None:
             return put(root, self._at(id, version))
         return update_group(root, id, raw, reader=self._reader)
 
