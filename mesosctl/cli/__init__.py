@@ -123,10 +123,15 @@ def root() -> None:
     """
 
 
-def main(arguments: Sequence[str] | None = None) -> None:
-    """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
+def collect_less_garbage() -> None:
+    """Call this before importing the code of a command, which creates most of its objects."""
     gc.set_threshold(COLLECT_AFTER)
     atexit.register(gc.freeze)  # otherwise Python ends by searching all classes and modules for garbage
+
+
+def main(arguments: Sequence[str] | None = None) -> None:
+    """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
+    collect_less_garbage()
     arguments = sys.argv[1:] if arguments is None else list(arguments)
     if arguments[:1] in (["help"], ["version"]):
         arguments = [*arguments[1:], f"--{arguments[0]}"]

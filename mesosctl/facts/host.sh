@@ -28,7 +28,7 @@ if [ -n "${SUDO_USER:-}" ]; then
 	case " $users " in *" $SUDO_USER "*) ;; *) users="$users $SUDO_USER" ;; esac
 	case " $ssh_users " in *" $SUDO_USER "*) ;; *) ssh_users="$ssh_users $SUDO_USER" ;; esac
 fi
-tell clock "$(date +%s.%N)"
+tell clock "${clock:-$(date +%s.%N)}"
 (
 	ID="" VERSION_ID="" VERSION_CODENAME="" ID_LIKE=""
 	# shellcheck source=/dev/null

@@ -13,6 +13,7 @@ nl='
 told=
 hush=
 marks=
+clock=
 umask 077
 LC_ALL=C
 export LC_ALL
@@ -171,9 +172,11 @@ temporary() { t=${1%/*}/.${1##*/}.mesosctl-new; }
 
 # lock RUN CONTROLLER SECONDS OWNER: takes or renews the host's lock. A lock of the same controller is taken over: the
 # controller's own lock file says that no other run of it is alive; a program it left behind is waited for.
+# Sets now, and clock unless it had to wait: the facts need the time too.
 lock() {
 	known_format
-	now=$(date +%s)
+	clock=$(date +%s.%N)
+	now=${clock%.*}
 	_line="$1 $2 $((now + $3)) $$ $4"
 	if [ ! -f $L ] && (set -C && printf '%s\n' "$_line" >$L) 2>/dev/null; then return; fi
 	_run= _controller= _until=0 _pid=0 _owner=
@@ -184,6 +187,7 @@ lock() {
 			while [ "${_pid:-0}" -gt 1 ] && kill -0 "$_pid" 2>/dev/null; do
 				[ $_waited -lt 120 ] || fail lock "a program of the interrupted run $_run still works here (process $_pid)"
 				sleep 1
+				clock=
 				_waited=$((_waited + 1))
 			done
 		elif [ "${_until:-0}" -gt "$now" ]; then

@@ -5,29 +5,27 @@
 
 from __future__ import annotations
 
-import gc
 import sys
 from pathlib import Path
 
-from mesosctl.cli import COLLECT_AFTER
-from mesosctl.engine.run import Run
-from mesosctl.engine.stage import StageRun
-from mesosctl.inventory.load import load_inventory
-from mesosctl.report import Status
-from mesosctl.resources.program import APPLY
-from mesosctl.resources.types import Command, File, Resource
-from mesosctl.transport.ssh import SshTransport
-from tests.bench import payload
-
-
-def resources() -> list[Resource]:
-    files = [File(path=str(file.path), content=file.content, mode=file.mode) for file in payload.FILES]
-    commands = [Command(name=item.name, check=item.check, apply=item.apply) for item in payload.COMMANDS]
-    return [*files, *commands]
+from mesosctl.cli import collect_less_garbage
 
 
 def main(inventory: str) -> int:
-    gc.set_threshold(COLLECT_AFTER)  # as the command line does
+    from mesosctl.engine.run import Run
+    from mesosctl.engine.stage import StageRun
+    from mesosctl.inventory.load import load_inventory
+    from mesosctl.report import Status
+    from mesosctl.resources.program import APPLY
+    from mesosctl.resources.types import Command, File
+    from mesosctl.transport.ssh import SshTransport
+    from tests.bench import payload
+
+    def resources() -> list[File | Command]:
+        files = [File(path=str(file.path), content=file.content, mode=file.mode) for file in payload.FILES]
+        commands = [Command(name=item.name, check=item.check, apply=item.apply) for item in payload.COMMANDS]
+        return [*files, *commands]
+
     cluster = load_inventory(Path(inventory))
     with Run(cluster, SshTransport(cluster), action="bootstrap", writes=True) as run:
         run.gather()
@@ -39,4 +37,5 @@ def main(inventory: str) -> int:
 
 
 if __name__ == "__main__":
+    collect_less_garbage()  # before the imports, as on the command line
     sys.exit(main(sys.argv[1]))
