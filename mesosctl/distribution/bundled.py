@@ -176,7 +176,7 @@ def _own_files() -> Iterator[tuple[str, Traversable]]:
 
 def _tree(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]:
     for item in sorted(folder.iterdir(), key=lambda item: item.name):
-        if item.is_file() and not item.name.endswith(".pyc"):
+        if item.is_file() and not item.name.endswith((".pyc", ".md")):  # only a checkout has the reading guides
             yield prefix + item.name, item
         elif item.is_dir() and item.name != "__pycache__":
             yield from _tree(item, f"{prefix}{item.name}/")

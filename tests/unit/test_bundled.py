@@ -238,3 +238,12 @@ def test_a_bundle_is_made_for_each_platform(tmp_path: Path, monkeypatch: pytest.
     families = {"a": "debian", "b": "debian", "c": "redhat", "z": "debian"}
     bundled.ensure(cluster, {name: assumed(family) for name, family in families.items()})
     assert [platform.libc for platform in made] == ["glibc 2.36", "glibc 2.34"]
+
+
+def test_a_checkout_ships_no_file_that_an_installed_package_lacks(prefix: Path) -> None:
+    """Otherwise two control machines with the same version would replace each other's runtime on every run."""
+    [package] = prefix.glob("lib/mesosctl/lib/python*/site-packages/mesosctl")
+    settings = tomllib.loads((Path(__file__).parents[2] / "pyproject.toml").read_text())
+    patterns = ["**/*.py", *settings["tool"]["setuptools"]["package-data"]["mesosctl"]]
+    installed = {file for pattern in patterns for file in package.glob(pattern)}
+    assert {file for file in package.rglob("*") if file.is_file() and file.suffix != ".pyc"} <= installed
