@@ -78,11 +78,11 @@ def down(name: str) -> bool:
     found = docker is not None and name in _names(docker)
     if docker:
         mine = f"label={LABEL}={name}"
-        if containers := docker.run("ps", "--all", "--quiet", "--filter", mine).split():
-            docker.run("rm", "--force", "--volumes", *containers)
-        if volumes := docker.run("volume", "ls", "--quiet", "--filter", mine).split():
-            docker.run("volume", "rm", "--force", *volumes)
         with locked("labs", lambda: None):  # an engine that is stopped while it removes a network does not start again
+            if containers := docker.run("ps", "--all", "--quiet", "--filter", mine).split():
+                docker.run("rm", "--force", "--volumes", *containers)
+            if volumes := docker.run("volume", "ls", "--quiet", "--filter", mine).split():
+                docker.run("volume", "rm", "--force", *volumes)
             if networks := docker.run("network", "ls", "--quiet", "--filter", mine).split():
                 docker.run("network", "rm", *networks)
             if docker == OWN and not _names(docker):

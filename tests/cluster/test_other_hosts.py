@@ -14,6 +14,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind
+from mesosctl.lab.state import locked
 from tests.cluster import zookeeper_release
 from tests.cluster.conftest import Cluster, eventually, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
@@ -70,7 +71,8 @@ def without_systemd(baked: Cluster, tmp_path: Path) -> Iterator[Cluster]:
 
     cluster.edit(replace)
     yield cluster
-    docker.run("rm", "--force", "--volumes", name)
+    with locked("labs", lambda: None):  # see test_vagrant.py
+        docker.run("rm", "--force", "--volumes", name)
 
 
 def snapshot(cluster: Cluster, host: str) -> dict[str, str]:

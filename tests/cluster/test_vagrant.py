@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import nullcontext
 from pathlib import Path
 
 import pytest
@@ -19,6 +20,7 @@ import yaml
 
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
+from mesosctl.lab.state import locked
 from tests.conftest import LabFactory
 
 ROOT = Path(__file__).parents[2]
@@ -54,39 +56,22 @@ class Desk:
             **({"DOCKER_HOST": socket} if socket else {}),
         }
 
-    def attempt(self, *command: str, **variables: str) -> subprocess.CompletedProcess[str]:
-        """A command in this folder, with further variables of the environment, however it ends."""
-        return subprocess.run(
-            command,
-            cwd=self.folder,
-            env={**self.environment, **variables},
-            stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.STDOUT,
-            text=True,
-            timeout=800,
-        )
-
     def run(self, *command: str, expect: int = 0, **variables: str) -> str:
         """What a command prints; `expect` is the exit code that it must end with."""
-        done = self.attempt(*command, **variables)
+        # Vagrant lists all containers of the engine and then inspects each, so it fails if another test removes one.
+        with locked("labs", lambda: None) if command[0] == "vagrant" else nullcontext():
+            done = subprocess.run(
+                command,
+                cwd=self.folder,
+                env={**self.environment, **variables},
+                stdin=subprocess.DEVNULL,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.STDOUT,
+                text=True,
+                timeout=800,
+            )
         assert done.returncode == expect, f"{command}: exit {done.returncode}\n{done.stdout}"
         return done.stdout
-
-    def up(self, *machines: str) -> None:
-        """`vagrant up`. It asks for all containers of the engine, and gives up where one of others goes meanwhile."""
-        for _ in range(5):
-            done = self.attempt("vagrant", "up", *machines)
-            if "No such object" not in done.stdout:
-                break
-        assert done.returncode == 0, done.stdout
-
-    def run_line(self, line: str) -> str:
-        """What a line of the CI job prints."""
-        if line == "vagrant up":
-            self.up()
-            return ""
-        return self.run(*shlex.split(line), MESOSCTL_INVENTORY=INVENTORY)
 
     def known_keys(self) -> dict[str, str]:
         """The keys that mesosctl trusts, by address."""
@@ -119,7 +104,7 @@ def test_the_chain(desk: Desk) -> None:
     assert states == {host.name: "not_created" for host in load_inventory(ROOT / CLONE[-1]).hosts}
 
     desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
-    said = {line: desk.run_line(line) for line in job()}
+    said = {line: desk.run(*shlex.split(line), MESOSCTL_INVENTORY=INVENTORY) for line in job()}
     assert "status vagrant: green" in said["mesosctl start-cluster"]
     assert "verify vagrant: passed" in said["mesosctl verify --junit report.xml"]
     assert "<testsuite name=" in (desk.folder / "report.xml").read_text()
@@ -127,7 +112,7 @@ def test_the_chain(desk: Desk) -> None:
     assert set(keys) == {f"{NETWORK}.11", f"{NETWORK}.21"}
 
     desk.run("vagrant", "destroy", "--force", "a1")
-    desk.up("a1")
+    desk.run("vagrant", "up", "a1")
     anew = desk.known_keys()
     assert [address for address in keys if keys[address] != anew[address]] == [f"{NETWORK}.21"]
     assert desk.run("mesosctl", "exec", "-i", INVENTORY, "--limit", "a1", "true")
