@@ -24,9 +24,16 @@ SHARED = {
 """Fixtures that exist once in a run, and the modules that use them. One worker runs these modules, in turn."""
 
 LONGEST = (
+    "machines/test_selinux",
+    "machines/test_reboot",
+    "cluster/test_molecule",
     "cluster/test_upgrades",
     "cluster/test_membership",
     "untouched",
+    "cluster/test_rhel",
+    "cluster/test_killed",
+    "plain_host",
+    "integration/test_marathon_page",
     "cluster/test_chain",
     "docker_engine",
     "integration/test_transport",

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from mesosctl.cli import root
-from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.session import CommandSession
 from mesosctl.transport.ssh import SshConnection
 
@@ -51,8 +50,7 @@ One session of `bootstrap` is the dry run before the canary, which only a cluste
 
 def assert_within_budgets(cluster: Cluster) -> None:
     """Run the commands of `CLUSTER` on a bootstrapped and running cluster, and check what each costs every host."""
-    containers = {host.address: host.container for host in cluster.lab.hosts}
-    sshds = {host.name: _sshd(cluster, containers[host.address]) for host in load_inventory(cluster.inventory).hosts}
+    sshds = {host.name: _sshd(cluster, host.container) for host in cluster.lab.hosts}
     for command, budget in CLUSTER.items():
         with mock.patch.dict(os.environ, cluster.environment()), counting(sshds) as costs:
             assert not root.main(command, standalone_mode=False), f"{command[0]} failed, or found changes"

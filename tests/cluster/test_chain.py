@@ -1,7 +1,6 @@
 """The chain of the README, typed as it stands there: an installed package, five bare hosts, the guide's app, `verify`.
 
-Only the addresses differ, and `verify` writes a report for the test to read, too. At the end, runs that have
-nothing to change must stay within their budgets.
+Only the addresses differ, and `verify` writes a report for the test to read, too.
 """
 
 from __future__ import annotations
@@ -20,8 +19,7 @@ import pytest
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
-from tests.bench.budgets import assert_within_budgets
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import eventually, page
 from tests.conftest import temporary_lab
 
 ROOT = Path(__file__).parents[2]
@@ -97,8 +95,6 @@ class Desk:
         return done.stdout
 
 
-
-
 @pytest.fixture
 def hosts() -> Iterator[Lab]:
     """The one lab of `make test`. With `make_lab` this test would belong to `make test-hosts`."""
@@ -129,5 +125,3 @@ def test_the_chain_of_the_readme(hosts: Lab, tmp_path: Path) -> None:
     report = Xml.parse(desk.folder / "report.xml").getroot()
     found = {suite.get("name"): (suite.get("failures"), suite.get("errors")) for suite in report}
     assert found == dict.fromkeys([*names, "cluster"], ("0", "0"))
-
-    assert_within_budgets(Cluster(hosts, desk.folder / "inventory.yaml"))

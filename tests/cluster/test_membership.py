@@ -9,6 +9,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from tests.bench.budgets import assert_within_budgets
 from tests.cluster.labs import initialized
 from tests.cluster.workload import VOLUMES, Workload
 
@@ -42,6 +43,10 @@ def servers(cluster):
     members, masters = ({*status[key]["leaders"], *status[key]["followers"]} for key in ("ensemble", "masters"))
     assert members == masters
     return members
+
+
+def test_runs_without_changes_stay_within_their_budgets(cluster):
+    assert_within_budgets(cluster)
 
 
 def test_a_drained_agent_loses_its_tasks_to_others(cluster, workload):
