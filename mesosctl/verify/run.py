@@ -55,6 +55,8 @@ def run(cluster: Cluster, selection: Selection, *, parallel: int, tell: Callable
     responds. Raises UsageError for an invalid expression, MesosctlError for a suite that does not run.
     """
     os.environ["PYTEST_DISABLE_PLUGIN_AUTOLOAD"] = "1"  # testinfra's own plugin would test this machine
+    for name in ("PYTEST_ADDOPTS", "PYTEST_PLUGINS"):  # meant for the user's own tests; they could deselect checks
+        os.environ.pop(name, None)
     at_most = max(1, min(parallel, PER_CPU * (os.cpu_count() or 1)))
     plugin = Plugin(cluster, selection.hosts, selection.role, parallel=at_most, tell=tell)
     words = ["-k", selection.words] if selection.words else []

@@ -93,6 +93,11 @@ def test_a_host_of_which_nothing_is_asked_is_left_alone(cluster: Cluster) -> Non
     assert look(cluster, Selection(HOSTS, words="nothing_of_the_kind")) == {}
 
 
+def test_the_users_own_options_for_pytest_deselect_no_check(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTEST_ADDOPTS", "-m smoke --cov")
+    assert looked_at(look(cluster, Selection(HOSTS, words="names and a1"))["a1"]) == {"test_names"}
+
+
 def test_a_bad_expression(cluster: Cluster) -> None:
     with pytest.raises(UsageError, match="not OR"):
         look(cluster, Selection(HOSTS, words="and ("))
