@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import signal
 from collections.abc import Iterator
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from tests.integration.agent import processes_of
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.programs import Programs
 from tests.ports import TASK_PORTS
@@ -106,6 +108,30 @@ def test_a_volume_outlives_tasks_agents_and_leaders(marathon: Marathon, programs
     marathon.change("DELETE", "/v2/apps/db")
     programs.wait(lambda: not list((programs.folder / "agent/volumes/roles").glob("*/*")))
     programs.wait(lambda: not reserved(programs))
+
+
+@pytest.mark.parametrize("cause", ["reboot", "lost checkpoints"])
+def test_an_app_returns_to_its_volume_on_a_new_agent(tmp_path: Path, cause: str) -> None:
+    sleep = f"sleep 2{os.getpid()}"
+    with site(tmp_path) as programs, alone(tmp_path, programs, *FLAGS) as marathon:
+        marathon.change("POST", "/v2/apps", {**DATABASE, "cmd": f"echo $MESOS_TASK_ID >>data/seen && exec {sleep}"})
+        ids = another(marathon, programs, [])
+        [before] = marathon.running("/db")
+        [process] = marathon.until(lambda: [pid for pid in processes_of(sleep) if is_sleep(pid)])
+        programs.kill("agent")
+        if cause == "reboot":
+            os.kill(process, signal.SIGKILL)
+            (tmp_path / "agent/meta/boot_id").write_text("another")
+        else:
+            (tmp_path / "agent/meta/slaves/latest").unlink()
+        programs.start_agent("--attributes=kernel:new")
+        another(marathon, programs, ids)
+        assert process not in processes_of(sleep), "two tasks write to one volume"
+        assert marathon.running("/db")[0]["slaveId"] != before["slaveId"]
+
+
+def is_sleep(pid: int) -> bool:
+    return Path(f"/proc/{pid}/comm").read_text() == "sleep\n"
 
 
 def test_without_a_role_it_is_refused(programs: Programs, tmp_path: Path) -> None:

@@ -288,6 +288,23 @@ def test_an_unreachable_one_is_waited_for_for_ever() -> None:
     assert running(site).id == first.id
 
 
+def test_an_unreachable_one_starts_again_when_a_new_agent_offers_its_volume() -> None:
+    site = deployed()
+    first = running(site)
+    assert first.agent
+    assert first.reservation
+    revives = site.effects.revives
+    site.status(first.task_id, TaskState.TASK_UNREACHABLE)
+    site.clock.advance(10)
+    assert site.effects.revives == revives + 1
+    assert site.offer("elsewhere") == []
+    plain = offer("returned")
+    reserved = site.reserved[first.agent.host][first.reservation.id]
+    site.marathon.offers([msgspec.structs.replace(plain, resources=(*plain.resources, *reserved))])
+    before, after = site.effects.tasks()
+    assert (volume_of(after), after.agent_id) == (volume_of(before), plain.agent_id)
+
+
 def test_a_reservation_that_the_master_refused_is_forgotten() -> None:
     site = Site()
     site.put(database())

@@ -238,6 +238,8 @@ class InstanceLifecycle:
                 return
             self._instances.put(changed, then, quiet=same)
             self._unreachable.lost(changed)
+            if changed.reservation and not same:
+                self._launcher.look_for_reservation()
             return
         self._unreachable.found(instance.id)
         if changed.reservation and not changed.reservation.confirmed:

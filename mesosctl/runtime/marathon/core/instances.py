@@ -28,6 +28,8 @@ class Instances:
         self._launched: dict[str, float] = {}
         """Launch time of each task on the monotonic clock."""
         self._of_reservation: dict[str, str] = {}
+        self.stranded: dict[str, Instance] = {}
+        """Unreachable instances that have a reservation, by its id."""
         self._waiting: dict[str, dict[str, None]] = {}
         """Ids of instances to launch, by app."""
         self._of_next_task: dict[str, str] = {}
@@ -127,6 +129,8 @@ class Instances:
         self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
         if instance.reservation:
             self._of_reservation[instance.reservation.id] = instance.id
+            if instance.condition is Condition.UNREACHABLE:
+                self.stranded[instance.reservation.id] = instance
         self._of_task.update((task.id, instance.id) for task in instance.tasks)
         if instance.task:
             return
@@ -156,6 +160,7 @@ class Instances:
         if old:
             if old.reservation:
                 self._of_reservation.pop(old.reservation.id, None)
+                self.stranded.pop(old.reservation.id, None)
             if not old.task:
                 self._of_next_task.pop(old.task_id, None)
             for task in old.tasks:

@@ -25,6 +25,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     release_operations,
     reserve,
     reserve_operations,
+    reserved_resources,
     volume_on,
 )
 from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
@@ -106,6 +107,16 @@ class Launcher:
         self._unneeded[reservation.id] = reservation
         self._want_offers()
 
+    def look_for_reservation(self) -> None:
+        """An instance is stranded: its host may return as a new agent, which only an offer would show."""
+        self._want_offers()
+
+    def stranded_on(self, offers: Sequence[Offer]) -> list[Instance]:
+        """The unreachable instances whose reservations these offers hold, and whose tasks have therefore ended."""
+        stranded = self._instances.stranded
+        offered = {id for offer in offers for id in reserved_resources(offer, self._framework_id)} if stranded else ()
+        return [stranded[id] for id in sorted(offered) if id in stranded]
+
     def connected(self, framework_id: str, region: str | None) -> None:
         """Marathon has subscribed, for the first time or again. `region` is the master's."""
         self._framework_id, self._matcher.region = framework_id, region
@@ -113,7 +124,7 @@ class Launcher:
         self._revives.reset()
         for app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
-        if self._unneeded:
+        if self._unneeded or self._instances.stranded:
             self._want_offers()
 
     def disconnected(self) -> None:
@@ -195,7 +206,7 @@ class Launcher:
             self._effects.decline(unused, self._options.decline_seconds)
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
-        if not waiting and not self._unneeded and not self._suppressed:
+        if not waiting and not self._unneeded and not self._instances.stranded and not self._suppressed:
             self._suppressed = True
             self._revives.cancel()
             self._effects.suppress()

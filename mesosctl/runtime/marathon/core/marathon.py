@@ -247,6 +247,8 @@ class Marathon:
 
     def offers(self, offers: Sequence[Offer]) -> None:
         """Accept or decline each of these offers, at once unless there is much to launch."""
+        for instance in self._launcher.stranded_on(offers):
+            self._lifecycle.kill(instance)
         self._launcher.offers(offers)
         self._queue.run_soon()
 
