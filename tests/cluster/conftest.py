@@ -10,12 +10,15 @@ import sys
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
+from kazoo.client import KazooClient
+from kazoo.retry import KazooRetry
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
@@ -140,6 +143,18 @@ class Cluster:
 
     def leader(self) -> str:
         return next(host for host, mode in self.modes().items() if mode == "leader")
+
+    @contextmanager
+    def client(self) -> Iterator[KazooClient]:
+        """A ZooKeeper client whose session outlasts restarts of servers and elections."""
+        retry = KazooRetry(max_tries=-1, delay=0.1, max_delay=1, deadline=300)
+        client = KazooClient(self.servers(), timeout=40, connection_retry=retry, command_retry=retry)
+        client.start(timeout=60)
+        try:
+            yield client
+        finally:
+            client.stop()
+            client.close()
 
     def servers(self) -> str:
         """The connection string of the ensemble."""

@@ -4,28 +4,11 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
 from typing import Any
 from urllib.parse import quote
 
-from kazoo.client import KazooClient
-from kazoo.retry import KazooRetry
-
 from mesosctl.model.state import state_home
 from tests.cluster.conftest import PASSWORD, Cluster, eventually, srvr_mode, with_status
-
-
-@contextmanager
-def client(cluster: Cluster) -> Iterator[KazooClient]:
-    retry = KazooRetry(max_tries=-1, delay=0.1, max_delay=1, deadline=60)
-    made = KazooClient(cluster.servers(), timeout=10, connection_retry=retry, command_retry=retry)
-    made.start(timeout=30)
-    try:
-        yield made
-    finally:
-        made.stop()
-        made.close()
 
 
 def test_bootstrap_from_nothing(cluster: Cluster, first_run: dict[str, Any]) -> None:
@@ -75,7 +58,7 @@ def test_a_hand_edited_file_is_seen_and_put_back(cluster: Cluster) -> None:
 
 
 def test_data_survive_the_loss_of_the_leader(cluster: Cluster) -> None:
-    with client(cluster) as zookeeper:
+    with cluster.client() as zookeeper:
         zookeeper.ensure_path("/test")
         zookeeper.create("/test/kept", b"before the power cut")
         leader = cluster.leader()
@@ -101,7 +84,7 @@ def test_a_changed_setting_restarts_one_member_at_a_time(cluster: Cluster) -> No
     stop = threading.Event()
 
     def write() -> None:
-        with client(cluster) as zookeeper:
+        with cluster.client() as zookeeper:
             zookeeper.ensure_path("/rolling")
             while not stop.is_set():
                 zookeeper.retry(zookeeper.create, "/rolling/n-", b"", sequence=True)
@@ -141,7 +124,7 @@ def test_a_changed_setting_restarts_one_member_at_a_time(cluster: Cluster) -> No
     assert not [modes for modes in lows if modes[leader]], lows
     during = [moment for moment in written if begun < moment < ended]
     assert during, "the client wrote all the while"
-    with client(cluster) as zookeeper:
+    with cluster.client() as zookeeper:
         assert len(zookeeper.get_children("/rolling")) >= len(written), "no write was lost"
 
 

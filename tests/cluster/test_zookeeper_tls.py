@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 
 import pytest
-from kazoo.client import KazooClient
 
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import eventually
@@ -32,9 +31,7 @@ def running(make_lab, tmp_path_factory):
 def cluster(running):
     """The cluster. After the test it is healthy and as declared, and has the same task and client session."""
     task = running.sh("h1", "pgrep -fx 'sleep 100000'")
-    client = KazooClient(running.servers(), timeout=40, connection_retry={"max_tries": -1, "max_delay": 1})
-    client.start(timeout=60)
-    try:
+    with running.client() as client:
         client.create("/session", ephemeral=True)
         yield running
         eventually(lambda: running.status()["green"])
@@ -42,9 +39,6 @@ def cluster(running):
         assert running.sh("h1", "pgrep -fx 'sleep 100000'") == task
         assert client.exists("/session")
         assert client.get_children("/mesos"), "clients without TLS and password still find the leader"
-    finally:
-        client.stop()
-        client.close()
 
 
 def switches(cluster):

@@ -7,9 +7,6 @@ import uuid
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from kazoo.client import KazooClient
-from kazoo.retry import KazooRetry
-
 from tests.cluster.conftest import Cluster, eventually
 
 VOLUMES = {"flags": {"mesos_role": "marathon", "mesos_authentication_principal": "marathon"}}
@@ -53,7 +50,7 @@ class Workload:
         staying = {id: host for id, host in self.tasks("/web").items() if host != leaving}
         processes = {host: self._processes(host) for host in {"h1", *staying.values()}}
         volume = self._volume()
-        with self._session() as client:
+        with self.cluster.client() as client:
             node = client.create(f"/session-{uuid.uuid4()}", ephemeral=True)
             yield
             eventually(lambda: self.cluster.status()["green"], 120)
@@ -66,17 +63,6 @@ class Workload:
         for host, before in processes.items():
             assert before <= self._processes(host), host
         assert self._volume() == volume
-
-    @contextmanager
-    def _session(self) -> Iterator[KazooClient]:
-        retry = KazooRetry(max_tries=-1, delay=0.1, max_delay=1, deadline=300)
-        client = KazooClient(self.cluster.servers(), timeout=40, connection_retry=retry, command_retry=retry)
-        client.start(timeout=60)
-        try:
-            yield client
-        finally:
-            client.stop()
-            client.close()
 
     def _processes(self, host: str) -> set[str]:
         return set(self.cluster.sh(host, "pgrep -fx 'sleep 10000[12]' || :").split())

@@ -1,7 +1,7 @@
 """Writes and reads backups of the store: tar files with a member for each value, named after its key.
 
-If the first member is called `format`, which is no key, the backup has a later format (see `formats`). The checksum
-is a comment in the tar file's header, where releases that know nothing of it pass over it.
+If the first member is called `format`, which is not a key, the backup has a later format (see `formats`). The
+checksum is a comment in the tar file's header, which earlier releases ignore.
 """
 
 from __future__ import annotations
