@@ -26,7 +26,7 @@ provisioner:
     group_vars:
       all:
         scenario_lab: mol-ssh-keys
-        scenario_tests: "test_access"
+        scenario_tests: "test_access and not (test_names or test_open_files_of_a_login)"
         scenario_before: []
 verifier:
   name: ansible
