@@ -88,7 +88,7 @@ class Scheduler(Process):
         self._heard = self.now()
         self.subscribed = False
         self.held: dict[str, Offer] = {}
-        self.after(self.world.between(0, 1), self._subscribe)
+        self._subscribe_within(1)
         self.after(_SILENCE_SECONDS / 3, self._watch)
 
     def kill(self) -> None:
@@ -105,8 +105,12 @@ class Scheduler(Process):
 
     def disconnect(self) -> None:
         self._hang_up()
+        self._subscribe_within(3)
+
+    def _subscribe_within(self, most_seconds: float) -> None:
+        """Unless it hangs up again meanwhile: it never has two streams."""
         attempt = self._attempt
-        seconds = self.world.between(0, 3)
+        seconds = self.world.between(0, most_seconds)
         self.after(seconds, lambda: self._subscribe() if attempt == self._attempt else None)
 
     def _hang_up(self) -> None:
