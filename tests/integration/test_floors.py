@@ -37,5 +37,6 @@ def test_the_oldest_versions_allowed(tmp_path: Path) -> None:
 
     run(UV, "venv", "--python", sys.executable, tmp_path)
     run(UV, "pip", "install", "--python", python, "--resolution=lowest-direct", "--requirements=pyproject.toml")
+    run(UV, "pip", "install", "--python", python, "pytest-timeout")
     run(python, "-c", IMPORT_ALL)
     run(python, "-m", "pytest", "--noconftest", "-p", "no:cacheprovider", *TESTS)
