@@ -93,7 +93,7 @@ async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[
     session.start()
     known: MasterInfo | None = None
     is_told = False
-    last_seen = loop.time()
+    last_seen, was_connected = loop.time(), False
     try:
         while True:
             changed.clear()
@@ -103,8 +103,9 @@ async def _leaders(url: ZooKeeperUrl, session_timeout: float) -> AsyncGenerator[
                 log.warning("Cannot ask ZooKeeper at %s who leads: %s", url.servers, _said(error))
                 leader = known
                 loop.call_later(RETRY_SECONDS, changed.set)
-            if session.connected:
+            if session.connected or was_connected:  # this loop sleeps for as long as a connection lasts
                 last_seen = loop.time()
+            was_connected = session.connected
             left = last_seen + session_timeout - loop.time()
             if left <= 0:
                 leader = None
