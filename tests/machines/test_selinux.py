@@ -97,8 +97,7 @@ def test_a_change_by_hand_is_found_and_put_right(site: Site, tmp_path: Path) -> 
     playbook.write_text(LOOK_OF_A_ROLE)
     command = ["ansible-playbook", "-i", "hosts", str(playbook)]
     environment = {**site.environment(), "ANSIBLE_CONFIG": str(ROLES / "ansible.cfg")}
-    # the mode, and the names and limits of the role that it depends on
-    assert "changed=2 " in run(command, ROLES, environment)
+    assert "changed=1 " in run(command, ROLES, environment), "the role alone sets nothing but the mode"
     assert broken(site) == set()
     assert "changed=0 " in run(command, ROLES, environment)
 
