@@ -66,10 +66,18 @@ def test_one_look_at_the_host_finds_the_members_of_all_containers(
     assert looks.count("/proc") == 1
 
 
+def assert_only_left(expected: set[int], of: list[int]) -> None:
+    """A process that was sent SIGKILL takes a moment to end."""
+    end = time.monotonic() + 60
+    while members(*of) != expected and time.monotonic() < end:
+        time.sleep(0.01)
+    assert members(*of) == expected
+
+
 def test_all_of_some_containers_are_killed_and_nobody_else(containers: list[tuple[int, int, int]]) -> None:
     kept, *killed = containers
     kill_all(*(leader for leader, _, _ in killed))
-    assert members(*(pid for pids in containers for pid in pids)) == {*kept}
+    assert_only_left({*kept}, of=[pid for pids in containers for pid in pids])
 
 
 def test_a_container_is_killed_without_a_look_at_the_host(
@@ -82,9 +90,6 @@ def test_a_container_is_killed_without_a_look_at_the_host(
     monkeypatch.setattr(os, "listdir", lambda path: looks.append(path) or listdir(path))
     kill_tree(leader)
     assert "/proc" not in looks
-    end = time.monotonic() + 60
-    while members(leader, child) != {orphan} and time.monotonic() < end:
-        time.sleep(0.01)
-    assert members(leader, child) == {orphan}
+    assert_only_left({orphan}, of=[leader, child])
     kill_all(leader)
     assert members(leader) == set()
