@@ -67,17 +67,10 @@ def parse_group(raw: object, *, base: str = ROOT, reader: GroupReader | None = N
 
 def earlier_version(raw: object) -> str | None:
     """The version that a change of a group goes back to, if it does. Raises InvalidJson, ValidationError."""
-    return _change(raw).version
-
-
-def _change(raw: object) -> GroupForm:
-    """Read a change. `version` and `scaleBy` would override the rest of it, so each must stand alone."""
     form = read(raw, GroupForm)
-    given = [name for name in form.__struct_fields__ if name != "id" and getattr(form, name) is not None]
-    for name in ("version", "scaleBy"):
-        if name in given and len(given) > 1:
-            raise ValidationError(Violation(f"/{name}", "not allowed in conjunction with other properties."))
-    return form
+    if form.version is not None and form != GroupForm(id=form.id, version=form.version):
+        raise ValidationError(Violation("/version", "not allowed in conjunction with other properties."))
+    return form.version
 
 
 def update_group(root: Group, id: str, raw: object, *, reader: GroupReader | None = None) -> Group:
@@ -86,7 +79,7 @@ def update_group(root: Group, id: str, raw: object, *, reader: GroupReader | Non
     With `scaleBy` the instances of all apps in the group are multiplied, and nothing else changes. `version` is not
     handled here: going back to a version needs the store. Raises InvalidJson, ValidationError.
     """
-    form = _change(raw)
+    form = read(raw, GroupForm)
     old = find_group(root, id)
     if form.scaleBy is None:
         return put(root, _updated(old or Group(id), form, reader or GroupReader()))

@@ -205,9 +205,9 @@ async def test_a_group_that_is_sent_back_with_its_version_is_not_rolled_back(api
     await api("POST", "/v2/groups", {"id": "g", "apps": [APP | {"id": "web", "instances": 0}]})
     exported = (await api("GET", "/v2/groups/g")).json
     await api("POST", "/v2/apps", APP | {"id": "/g/db", "instances": 0})
-    for change, path in ((exported, "/version"), ({"scaleBy": 2, "apps": []}, "/scaleBy")):
+    for change in (exported, {"version": exported["version"], "scaleBy": 2}):
         refused = await api("PUT", "/v2/groups/g?force=true", change)
-        assert (refused.status, refused.json["details"][0]["path"]) == (422, path)
+        assert (refused.status, refused.json["details"][0]["path"]) == (422, "/version")
     assert [app["id"] for app in (await api("GET", "/v2/apps")).json["apps"]] == ["/g/db", "/g/web"]
 
 
