@@ -74,11 +74,16 @@ def up(
 
 def down(name: str) -> bool:
     """Remove a lab, complete or not. Returns whether there was one. Our own engine is stopped with the last lab."""
-    docker = running_engine()
-    found = docker is not None and name in _names(docker)
-    if docker:
-        mine = f"label={LABEL}={name}"
-        with locked("labs", lambda: None):  # an engine that is stopped while it removes a network does not start again
+    if not running_engine():  # also refuses a machine that cannot run labs, before the lock needs root
+        lab_state(name).remove()
+        return False
+    # Another lab may stop the engine until we hold the lock, and one that is stopped while it removes a network does
+    # not start again.
+    with locked("labs", lambda: None):
+        docker = running_engine()
+        found = docker is not None and name in _names(docker)
+        if docker:
+            mine = f"label={LABEL}={name}"
             if containers := docker.run("ps", "--all", "--quiet", "--filter", mine).split():
                 docker.run("rm", "--force", "--volumes", *containers)
             if volumes := docker.run("volume", "ls", "--quiet", "--filter", mine).split():

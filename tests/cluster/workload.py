@@ -53,7 +53,7 @@ class Workload:
         with self.cluster.client() as client:
             node = client.create(f"/session-{uuid.uuid4()}", ephemeral=True)
             yield
-            eventually(lambda: self.cluster.status()["green"], 120)
+            self._until_green()
             assert client.retry(client.exists, node), "the session has ended"
             assert client.retry(client.get_children, "/mesos"), "clients without a login still find the leader"
         eventually(lambda: len(self.tasks("/web")) == WEB["instances"], 120)
@@ -63,6 +63,15 @@ class Workload:
         for host, before in processes.items():
             assert before <= self._processes(host), host
         assert self._volume() == volume
+
+    def _until_green(self) -> None:
+        try:
+            eventually(lambda: self.cluster.status()["green"], 120)
+        except AssertionError:
+            print(self.cluster.status_text())
+            for service in ("mesos-master", "mesos-agent", "marathon"):
+                print(self.cluster.mesosctl("logs", service, "-n", "25").stdout)
+            raise
 
     def _processes(self, host: str) -> set[str]:
         return set(self.cluster.sh(host, "pgrep -fx 'sleep 10000[12]' || :").split())
