@@ -121,7 +121,7 @@ def execute(
                 _raise(safety_checks.reset.refusals(cluster, run.hosts, run.facts))
             if mode.revert:
                 for step in reversed(steps):
-                    _take(run, cluster, step, mode, last=step is steps[0])
+                    _take(run, cluster, step, mode, joins=False, last=step is steps[0])
             else:
                 _go_forward(run, cluster, steps, mode, guarded=guarded)
     except KeyboardInterrupt:
@@ -133,6 +133,8 @@ def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *
     """Take the steps, and between them make the changes that need several restarts."""
     changes = _member_changes(run, cluster, steps, guarded=guarded)
     ends_tls = False
+    # Decided before any change: a single master exits when ZooKeeper restarts for long, and later facts may miss it.
+    joins = any(MASTER in its.running for its in run.facts.values())
     for step in steps:
         if step.stage.name == "configure":
             if mode.write:
@@ -149,13 +151,12 @@ def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *
             ensemble.announce(run, changes)
         elif step.stage.name == "marathons" and cluster.distribution != "bundled":
             _change_principal(run, cluster, mode)
-        _take(run, cluster, step, mode, last=step is steps[-1] and not ends_tls)
+        _take(run, cluster, step, mode, joins=joins, last=step is steps[-1] and not ends_tls)
     if ends_tls and not run.report.failed:
         ensemble.change_tls(run, cluster, [TlsPhase.OFF], mode)
 
 
-def _take(run: Run, cluster: Cluster, step: Step, mode: Mode, *, last: bool) -> None:
-    joins = not mode.revert and any(MASTER in its.running for its in run.facts.values())
+def _take(run: Run, cluster: Cluster, step: Step, mode: Mode, *, joins: bool, last: bool) -> None:
     resources = {
         host.name: _wanted(step, cluster, cluster.host(host.name), run.facts[host.name], joins=joins)
         for host in run.alive
