@@ -11,15 +11,17 @@ from pathlib import Path
 
 from mesosctl import tasks
 from mesosctl.distribution import bundled, tarball
-from mesosctl.engine import audit, keys, lock, removals, rolling, upload
+from mesosctl.engine import audit, lock, rolling, upload
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
-from mesosctl.engine.workflow import refuse
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import key_files as keys
+from mesosctl.operations import removals
+from mesosctl.operations.workflow import refuse
 from mesosctl.report import Result, Status
 from mesosctl.resources.program import Lock, Mode
 from mesosctl.resources.types import Resource, Service, is_shared

@@ -12,8 +12,9 @@ import click
 from mesosctl.cli import changes
 from mesosctl.cli.common import confirm, diff_option, dry_run_option, yes_option
 from mesosctl.cli.session import Session
-from mesosctl.engine.workflow import IMAGES, PARTS, Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import UsageError
+from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 

@@ -19,11 +19,11 @@ from mesosctl.text import plural
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
-    from mesosctl.engine.backup.contents import Contents, Data
-    from mesosctl.engine.backup.trees import Lost
-    from mesosctl.engine.backup.znodes import ZooKeeper
-    from mesosctl.engine.workflow import Step
+    from mesosctl.engine.step import Step
     from mesosctl.facts import Facts
+    from mesosctl.operations.backup.contents import Contents, Data
+    from mesosctl.operations.backup.trees import Lost
+    from mesosctl.operations.backup.znodes import ZooKeeper
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
 STOPPED = ("marathon", "mesos-agent", "mesos-master")
@@ -55,8 +55,8 @@ def backup(
     as persistent volumes, is not in it.
     """
     from mesosctl.cli.session import Session
-    from mesosctl.engine.backup import controller, trees, znodes
     from mesosctl.inventory.load import read
+    from mesosctl.operations.backup import controller, trees, znodes
 
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
     check_target(file)  # before the hosts are asked
@@ -105,7 +105,7 @@ def restore(
     Keys and the inventory come back with `mesosctl state import FILE`.
     """
     from mesosctl.cli.session import Session
-    from mesosctl.engine.backup import trees, znodes
+    from mesosctl.operations.backup import trees, znodes
 
     found = opened(file, passphrase)
     if found.data is None:
@@ -152,8 +152,8 @@ def _restore(session: Session, data: Data, others: list[str]) -> ExitCode:
 
     Agents are restarted as well: if ZooKeeper lost its data, its servers refuse the connections of older clients.
     """
-    from mesosctl.engine import services
-    from mesosctl.engine.backup import trees
+    from mesosctl.operations import services
+    from mesosctl.operations.backup import trees
 
     cluster = session.cluster
     stop = [step for step in services.stop_steps() if step.stage.name in STOPPED]
@@ -182,7 +182,7 @@ def _restore(session: Session, data: Data, others: list[str]) -> ExitCode:
 @contextmanager
 def _writing(session: Session) -> Iterator[ZooKeeper]:
     """Use ZooKeeper while the hosts are locked. If this fails early, the error says what to do."""
-    from mesosctl.engine.backup import znodes
+    from mesosctl.operations.backup import znodes
 
     try:
         with session.run("restore", writes=True) as run:
@@ -235,7 +235,7 @@ def _wait(session: Session, wanted: Mapping[str, int]) -> None:
 
 def _check_distribution(session: Session, data: Data) -> None:
     """Raises RefusedError if this Marathon could not read the backup."""
-    from mesosctl.engine.backup import trees
+    from mesosctl.operations.backup import trees
 
     bundled = session.cluster.distribution == "bundled"
     if trees.apps(data) and bundled != (trees.REGISTRY in data.marathon):
@@ -278,7 +278,7 @@ def check_lost(lost: Lost, accepted: tuple[str, ...], when: str) -> None:
 
 def _held(data: Data) -> Iterator[str]:
     """Describe the cluster's data in a backup, a line each."""
-    from mesosctl.engine.backup import trees
+    from mesosctl.operations.backup import trees
 
     apps, settings = list(trees.apps(data)), list(trees.settings(data))
     yield f"{plural(len(apps), 'app')}: {some(sorted(apps), 'in all')}" if apps else "no apps"
@@ -291,7 +291,7 @@ def _held(data: Data) -> Iterator[str]:
 
 
 def _plan(found: Contents, present: Data, others: list[str]) -> Iterator[str]:
-    from mesosctl.engine.backup import trees
+    from mesosctl.operations.backup import trees
 
     assert found.data
     yield from _held(found.data)

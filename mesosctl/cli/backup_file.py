@@ -16,7 +16,7 @@ from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.model import Secret
 
 if TYPE_CHECKING:
-    from mesosctl.engine.backup.contents import Contents
+    from mesosctl.operations.backup.contents import Contents
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 SHORTEST = 8
@@ -45,7 +45,7 @@ def new_passphrase(reference: str | None) -> Secret:
 
 def opened(file: Path, reference: str | None) -> Contents:
     """Open a backup file. Raises RefusedError and UsageError."""
-    from mesosctl.engine.backup import contents, sealed
+    from mesosctl.operations.backup import contents, sealed
 
     data = sealed.read(file)
     found = contents.read(data, _passphrase(reference, twice=False), file)
@@ -58,7 +58,7 @@ def _note(file: Path, found: Contents) -> None:
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(found.made))
     held = {"cluster": found.cluster, "made": made, "by": found.by, "files": [*found.files], "state": [*found.state]}
     if found.data:
-        from mesosctl.engine.backup import trees
+        from mesosctl.operations.backup import trees
 
         held["apps"] = sorted(trees.apps(found.data))
         held["settings"] = list(trees.settings(found.data))
@@ -69,7 +69,7 @@ def _note(file: Path, found: Contents) -> None:
 
 def check_target(file: Path) -> str:
     """What writing a backup there would overwrite, "" for nothing. Raises RefusedError for another kind of file."""
-    from mesosctl.engine.backup import sealed
+    from mesosctl.operations.backup import sealed
 
     if not file.parent.is_dir():
         raise RefusedError("there is no such folder", where=str(file.parent), fix="create it, or name another file")
@@ -91,7 +91,7 @@ def save(
     file: Path, found: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
 ) -> ExitCode:
     """Show what a backup file will hold, and write it; ask first if that replaces one. `after` is the next step."""
-    from mesosctl.engine.backup import contents
+    from mesosctl.operations.backup import contents
 
     replaces = check_target(file)
     _note(file, found)

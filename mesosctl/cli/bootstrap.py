@@ -20,9 +20,9 @@ from mesosctl.cli.common import (
 from mesosctl.cli.keys import TO_BE_MADE, locked_out, make_keys
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.cli.summary import host_list, versions_text
-from mesosctl.engine import reset as engine
-from mesosctl.engine import workflow
 from mesosctl.errors import ExitCode, RefusedError
+from mesosctl.operations import reset as engine
+from mesosctl.operations import workflow
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 from mesosctl.tasks.proxy import tools as proxy

@@ -27,11 +27,11 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import host_list
-from mesosctl.engine import removals
-from mesosctl.engine.check import CHECKS, CheckResult, CheckSeverity, findings, repair
-from mesosctl.engine.workflow import other_members, steps_for
 from mesosctl.errors import ExitCode, checks_page
 from mesosctl.facts import Facts
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
+from mesosctl.operations import removals
+from mesosctl.operations.workflow import other_members, steps_for
 from mesosctl.text import plural
 
 COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeverity.ERROR: "red"}

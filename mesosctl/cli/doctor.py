@@ -1,7 +1,7 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
 The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text]} with the fields of
-`mesosctl.engine.doctor`.
+`mesosctl.inspection.doctor`.
 """
 
 from __future__ import annotations
@@ -15,10 +15,10 @@ from mesosctl.cli.common import RunOptions, inventory_option, print_document, ru
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import host_list
-from mesosctl.engine import status
-from mesosctl.engine.check import findings
-from mesosctl.engine.doctor import Cause, diagnose, effects, installed_certificates
 from mesosctl.errors import ExitCode
+from mesosctl.inspection import status
+from mesosctl.inspection.check import findings
+from mesosctl.inspection.doctor import Cause, diagnose, effects, installed_certificates
 
 
 @click.command(short_help="Find out why the cluster is not healthy.")

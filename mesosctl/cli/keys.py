@@ -1,7 +1,7 @@
 """`mesosctl keys`: the cluster's own SSH keys, the operator's and the nodes'.
 
-`mesosctl.engine.keys` replaces them without locking anybody out, and `mesosctl.tasks.ssh_keys` installs them on the
-hosts.
+`mesosctl.operations.key_files` replaces them without locking anybody out, and `mesosctl.tasks.ssh_keys`
+installs them on the hosts.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import host_list
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Keys, Secret
@@ -85,7 +85,7 @@ def rotate(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     The new keys are installed next to the old ones and tried on every host. The old ones are removed once all hosts
     accept the new key. Until then the old keys stay in use; run the same command again to finish.
     """
-    from mesosctl.engine import keys as files
+    from mesosctl.operations import key_files as files
     from mesosctl.transport.ssh import OnlyKey
 
     session = Session(inventory, options)
@@ -138,7 +138,7 @@ def revoke(inventory: Path, operator: str | None, dry_run: bool, yes: bool, opti
     Refused if the operator has no other way to log in to a host. The keys are kept here until every host has removed
     them.
     """
-    from mesosctl.engine import keys as files
+    from mesosctl.operations import key_files as files
 
     session = Session(inventory, options)
     if operator:
@@ -196,7 +196,7 @@ def show(inventory: Path, output: str) -> None:
 
 def make_keys(session: Session) -> None:
     """Create the cluster's keys if there are none, and use them."""
-    from mesosctl.engine.keys import ensure
+    from mesosctl.operations.key_files import ensure
 
     session.use_keys(ensure(session.cluster))
 

@@ -1,8 +1,8 @@
 """`mesosctl proxy set`, `unset`, `show` and `test`.
 
 JSON documents: set and unset print a run's; show {"cluster": name, "hosts": {NAME: [SETTING]}, "failures": {NAME: …}}
-with the fields of `mesosctl.engine.proxy_settings.ToolSetting`; test the same with those of
-`mesosctl.engine.proxy_routes.Route`.
+with the fields of `mesosctl.inspection.proxy_settings.ToolSetting`; test the same with those of
+`mesosctl.inspection.proxy_routes.Route`.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from mesosctl.cli.apply import apply, change_options
 from mesosctl.cli.common import RunOptions, inventory_only_option, inventory_option, print_document, run_options
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.cli.summary import host_list
-from mesosctl.engine import proxy_routes, proxy_settings
-from mesosctl.engine.proxy_routes import TOOLS, Route, Way
-from mesosctl.engine.proxy_settings import ToolSetting
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, UsageError
+from mesosctl.inspection import proxy_routes, proxy_settings
+from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
+from mesosctl.inspection.proxy_settings import ToolSetting
 from mesosctl.report import Report
 from mesosctl.tasks import Stage
 from mesosctl.tasks.proxy import tools as chapter

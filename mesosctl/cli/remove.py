@@ -22,13 +22,13 @@ from mesosctl.cli.common import RunOptions, agree, dry_run_option, resumable, ye
 from mesosctl.cli.drain import drain_of, note_moves, show_moves, timeout_option
 from mesosctl.cli.keys import locked_out
 from mesosctl.cli.session import STAGE_NAMES, Session, exit_code
-from mesosctl.engine import reset, workflow
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import reset, workflow
 from mesosctl.private_files import state_folder
 from mesosctl.report import Report
 from mesosctl.resources.program import APPLY, PLAN, Mode

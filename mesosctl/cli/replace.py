@@ -23,12 +23,12 @@ from mesosctl.cli.remove import (
     write_inventory,
 )
 from mesosctl.cli.session import STAGE_NAMES, Session
-from mesosctl.engine import workflow
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.initial import targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import workflow
 from mesosctl.resources.program import APPLY, PLAN
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 

@@ -20,13 +20,13 @@ from mesosctl.cli.keys import make_keys
 from mesosctl.cli.remove import expect, use
 from mesosctl.cli.services import login_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
-from mesosctl.engine import workflow
-from mesosctl.engine.backup import znodes
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import MOVING, Cluster
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import workflow
+from mesosctl.operations.backup import znodes
 from mesosctl.resources.program import APPLY, PLAN
 from mesosctl.security import vault
 from mesosctl.settings.problem import InvalidInventory

@@ -14,7 +14,7 @@ import click
 from mesosctl.cli.apply import apply, change_options
 from mesosctl.cli.common import RunOptions, inventory_only_option, inventory_option, print_document, run_options
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
 from mesosctl.tasks import Stage

@@ -30,13 +30,13 @@ from mesosctl.cli.common import (
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import duration, host_list
-from mesosctl.engine import services
-from mesosctl.engine.logs import service_named
-from mesosctl.engine.status import ClusterStatus, gather
 from mesosctl.errors import ExitCode, UsageError
+from mesosctl.inspection.logs import service_named
+from mesosctl.inspection.status import ClusterStatus, gather
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
+from mesosctl.operations import services
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.status import Description, HostStatus, ServiceState

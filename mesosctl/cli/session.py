@@ -14,12 +14,13 @@ import click
 
 from mesosctl.cli import display, outcome, summary
 from mesosctl.cli.common import RunOptions
-from mesosctl.engine import workflow
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
+from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, Keys, Secret
+from mesosctl.operations import workflow
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
@@ -27,7 +28,7 @@ from mesosctl.tasks import STAGES
 from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
-    from mesosctl.engine.offline import BundleSource
+    from mesosctl.operations.offline import BundleSource
     from mesosctl.transport.ssh import SshTransport
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
@@ -68,14 +69,14 @@ class Session:
         """The bundle that packages come from, None if the hosts have package sources."""
         path = self.cluster.bundle
         if path and path not in self._sources:
-            from mesosctl.engine.offline import BundleSource
+            from mesosctl.operations.offline import BundleSource
 
             self._sources[path] = BundleSource(path)
         return self._sources[path] if path else None
 
     def execute(
         self,
-        steps: Sequence[workflow.Step],
+        steps: Sequence[Step],
         mode: Mode,
         *,
         action: str,

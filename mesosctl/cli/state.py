@@ -34,8 +34,8 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     It holds the inventory, the files in its folder that it names, and the keys, known hosts and audit log that mesosctl
     keeps on this machine. Works without the hosts; `mesosctl backup` also saves the cluster's data.
     """
-    from mesosctl.engine.backup import controller
     from mesosctl.inventory.load import read
+    from mesosctl.operations.backup import controller
     from mesosctl.settings.problem import InvalidInventory
 
     loaded = read(inventory, require_secrets=False)
@@ -66,7 +66,7 @@ def import_(file: Path, inventory: Path | None, passphrase: str | None, dry_run:
     Adds what this machine lacks, and replaces what is older here; of an inventory that is replaced, a copy is kept.
     This machine keeps its own operator's key if it has one.
     """
-    from mesosctl.engine.backup import controller
+    from mesosctl.operations.backup import controller
 
     found = opened(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)

@@ -14,14 +14,14 @@ from mesosctl.cli.apply import apply, change_options, need_terminal, show_change
 from mesosctl.cli.common import RunOptions, confirm, inventory_option, run_options
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.cli.summary import host_list, versions_text
-from mesosctl.engine import status
-from mesosctl.engine import upgrade as engine
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.package_versions import Versions, look, wanted
 from mesosctl.engine.run import Run
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, RefusedError
+from mesosctl.inspection import status
 from mesosctl.model import Cluster, Host
+from mesosctl.operations import upgrade as engine
+from mesosctl.operations.package_versions import Versions, look, wanted
 from mesosctl.report import HostFailure, Report, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.tasks.mesos.releases import outdated

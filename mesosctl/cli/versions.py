@@ -8,11 +8,11 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl import __version__
 from mesosctl.cli.summary import host_list, versions_text
-from mesosctl.engine.package_versions import PackageVersion, Versions, named
-from mesosctl.engine.upgrade import Former
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosPackages, MesosTarball
+from mesosctl.operations.package_versions import PackageVersion, Versions, named
+from mesosctl.operations.upgrade import Former
 from mesosctl.report import Report, Status
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.status import HostStatus

@@ -14,6 +14,7 @@ import shlex
 import time
 
 from mesosctl import facts
+from mesosctl.engine import deep_facts
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
 from mesosctl.facts import Facts, ListeningPort, docker, mesos, ssh, zookeeper
@@ -33,8 +34,8 @@ def gather(cluster: Cluster, host: Host, execute: Execute, *, lock: Lock | None 
     """The facts of a host.
 
     With a `lock` the host's lock is taken first, because a run that changes the host follows. `deep` adds what only the
-    preflight check needs (memory, disk, open ports, versions, and the results of `probes`). Raises TransportError if
-    the host is locked, or if its answer is incomplete.
+    preflight check needs (memory, disk, open ports, versions, and the results of `deep_facts`). Raises TransportError
+    if the host is locked, or if its answer is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce)
@@ -62,9 +63,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
     variables = " ".join(f"{name}={shlex.quote(value)}" for name, value in head.items())
     body = [f"{variables}\n", _script()]
     if deep:
-        from mesosctl.engine.check import probes  # its package has all preflight checks
-
-        body.append(probes.program(cluster, host))
+        body.append(deep_facts.program(cluster, host))
     return assemble(body, nonce=nonce, write=lock is not None, lock=lock)
 
 
@@ -171,7 +170,7 @@ def _listener(value: str) -> ListeningPort:
 
 
 def _knock(value: str) -> tuple[tuple[str, int], str]:
-    """`ADDRESS PORT HOW` of probes.sh."""
+    """`ADDRESS PORT HOW` of deep_facts.sh."""
     address, port, how = value.split()
     return (address, int(port)), how
 

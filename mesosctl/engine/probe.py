@@ -1,6 +1,6 @@
 """Runs small read-only programs on the hosts, and reads their answers: keyed lines `NONCE KEY VALUE`.
 
-The programs are the `*.sh` files next to this module; they print their lines with `tell KEY VALUE`.
+The programs are `*.sh` files next to the modules that use them; they print their lines with `tell KEY VALUE`.
 """
 
 from __future__ import annotations
@@ -26,9 +26,9 @@ Kind = TypeVar("Kind", bound=PrintedValues)
 
 
 def script(name: str, variables: Mapping[str, str]) -> str:
-    """The text of a program of this folder, preceded by its variables."""
+    """The text of a program, by its path in the package, preceded by its variables."""
     head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
-    return head + importlib.resources.files(__package__).joinpath(name).read_text()
+    return head + importlib.resources.files("mesosctl").joinpath(name).read_text()
 
 
 def ask(

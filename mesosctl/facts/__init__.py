@@ -13,7 +13,7 @@ from mesosctl.facts.zookeeper import ZooKeeperFacts
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PackageFacts:
-    """The effect on other packages of installing the missing ones. `mesosctl.engine.removals` asks for it."""
+    """The effect on other packages of installing the missing ones. `mesosctl.operations.removals` asks for it."""
 
     removed: tuple[str, ...] = ()
     """Installed packages that would be removed."""

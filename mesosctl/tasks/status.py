@@ -99,7 +99,7 @@ class Probe:
     summary_key: str = ""
     """The key of the `Health` there; "" if the component has none."""
     ask: Callable[[Cluster, Host], str]
-    """Shell commands for the host. They may use `tell` and `metrics` of engine/status.sh."""
+    """Shell commands for the host. They may use `tell` and `metrics` of inspection/status.sh."""
     read: Callable[[PrintedValues], Standing]
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
     """Returns None if some hosts of the component did not respond."""

@@ -10,9 +10,9 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE, make_digest_acl
 
-from mesosctl.engine.backup.contents import Znode
-from mesosctl.engine.backup.znodes import ForeignError
-from mesosctl.engine.backup.znodes import ZooKeeper as Trees
+from mesosctl.operations.backup.contents import Znode
+from mesosctl.operations.backup.znodes import ForeignError
+from mesosctl.operations.backup.znodes import ZooKeeper as Trees
 from tests.integration.zookeeper import ZooKeeper
 
 

@@ -17,11 +17,11 @@ from pathlib import Path
 import pytest
 
 from mesosctl.engine.failure_causes import classify_failure
-from mesosctl.engine.package_versions import HostPackages, PackageVersion, read
 from mesosctl.engine.probe import TELL, script
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
+from mesosctl.operations.package_versions import HostPackages, PackageVersion, read
 from mesosctl.report import Status
 from mesosctl.resources.program import APPLY, PLAN, Lock, Mode, assemble, compile_program
 from mesosctl.resources.reader import ResultReader

@@ -17,12 +17,12 @@ from kazoo.client import KazooClient
 
 from mesosctl.apps import endpoints
 from mesosctl.apps.client import MarathonClient
-from mesosctl.engine.backup.znodes import ZooKeeper as Trees
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import MOVING, Cluster, Host, Role
+from mesosctl.operations.backup.znodes import ZooKeeper as Trees
 from mesosctl.resources.types import Command, File, Service
 from mesosctl.security import vault
 from mesosctl.tasks import STAGES, resources_of

@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine import keys
-from mesosctl.engine.backup import controller
-from mesosctl.engine.backup.contents import Contents
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import key_files as keys
+from mesosctl.operations.backup import controller
+from mesosctl.operations.backup.contents import Contents
 
 INVENTORY = """\
 name: c1

@@ -12,10 +12,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mesosctl.engine.backup import contents, sealed
-from mesosctl.engine.backup.contents import BackupFile, Contents, Data, Znode
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
+from mesosctl.operations.backup import contents, sealed
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data, Znode
 
 PASSPHRASE = Secret("test", "correct horse")
 CONTENTS = Contents(

@@ -8,9 +8,9 @@ from urllib.parse import quote
 import pytest
 
 from mesosctl.cli.backup import check_lost
-from mesosctl.engine.backup import trees
-from mesosctl.engine.backup.contents import Data, Nodes, Znode
 from mesosctl.errors import RefusedError
+from mesosctl.operations.backup import trees
+from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Reservation, TaskAgent
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance

@@ -14,12 +14,13 @@ from typing import Any
 import pytest
 
 from mesosctl import engine
-from mesosctl.engine.check import CHECKS, CheckResult, CheckSeverity, findings, probes, repair
-from mesosctl.engine.check.host import java_release
-from mesosctl.engine.check.probes import data_folders, program
+from mesosctl.engine import deep_facts
+from mesosctl.engine.deep_facts import data_folders, program
 from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import Facts, ListeningPort, assumed
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
+from mesosctl.inspection.check.host import java_release
 from mesosctl.model import (
     Authentication,
     Cluster,
@@ -479,7 +480,7 @@ class TestProbes:
             "[rhel]\nmetalink = \nbaseurl = https://cdn.example/content/dist/rhel9\n"
             "sslcacert = /etc/rhsm/ca/redhat-uep.pem\nenabled = 1\n"
         )
-        text = (Path(engine.__path__[0]) / "check" / "probes.sh").read_text()
+        text = (Path(engine.__path__[0]) / "deep_facts.sh").read_text()
         functions = text[: text.index("\nif command -v ss ")]
         functions = functions.replace("/etc/yum.repos.d", str(tmp_path)).replace("/usr/lib/apt", str(tmp_path))
         done = subprocess.run(["sh", "-c", f"{functions}\nsources"], capture_output=True, text=True, check=True)
@@ -491,7 +492,7 @@ class TestProbes:
 
 def test_the_program_reads_every_variable_of_its_head() -> None:
     made = cluster()
-    text = probes.program(made, made.host("m2"))
+    text = deep_facts.program(made, made.host("m2"))
     names = set(re.findall(r"^([a-z_]+)=", text, re.MULTILINE))
     assert {"names", "knocks", "repositories"} <= names
     assert not [name for name in names if not re.search(rf"\$\{{?{name}\b", text)]

@@ -17,15 +17,16 @@ import yaml
 
 from mesosctl.cli import COMMANDS, main, root
 from mesosctl.cli.completion import limit_words
-from mesosctl.engine import audit, reset
+from mesosctl.engine import audit
 from mesosctl.engine.limit import Limit, parse
-from mesosctl.engine.logs import service_named
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
+from mesosctl.inspection.logs import service_named
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
+from mesosctl.operations import reset
 from mesosctl.report import HostFailure, HostReport, Report
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import Stage, safety_checks

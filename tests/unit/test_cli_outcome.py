@@ -15,13 +15,14 @@ from mesosctl.apps.drain_plan import Move, Plan
 from mesosctl.apps.master import Agent
 from mesosctl.cli import backup, check, main, remove, replace, secure
 from mesosctl.cli.app_connection import Site
-from mesosctl.engine import status, upgrade, workflow
-from mesosctl.engine.backup import trees, znodes
-from mesosctl.engine.backup.contents import Data
-from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
+from mesosctl.inspection import status
+from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.operations import upgrade, workflow
+from mesosctl.operations.backup import trees, znodes
+from mesosctl.operations.backup.contents import Data
 from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME

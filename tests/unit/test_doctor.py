@@ -9,12 +9,12 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.x509.oid import NameOID
 
-from mesosctl.engine.check import CheckResult, CheckSeverity
-from mesosctl.engine.doctor import diagnose, effects
-from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
+from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.doctor import diagnose, effects
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.report import HostFailure
 from mesosctl.tasks.mesos import master

@@ -21,13 +21,13 @@ from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.limit import parse
 from mesosctl.engine.rolling import RollingMember, canary, member, order, unsafe
 from mesosctl.engine.run import Run
-from mesosctl.engine.workflow import execute, refuse
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts, ListeningPort, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.mask import HIDDEN, Mask
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
+from mesosctl.operations.workflow import execute, refuse
 from mesosctl.report import HostFailure, HostReport, Report, Result, Status
 from mesosctl.resources.program import PLAN
 from mesosctl.resources.reader import ResultReader

@@ -8,9 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl import engine, facts
+from mesosctl import engine, facts, inspection, operations
 
-SCRIPTS = sorted(path for package in (engine, facts) for path in Path(package.__path__[0]).glob("*.sh"))
+PACKAGES = (engine, facts, inspection, operations)
+SCRIPTS = sorted(path for package in PACKAGES for path in Path(package.__path__[0]).glob("*.sh"))
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)

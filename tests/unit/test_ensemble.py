@@ -7,10 +7,10 @@ from typing import cast
 
 import pytest
 
-from mesosctl.engine import ensemble
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
+from mesosctl.operations import ensemble
 from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader

@@ -16,6 +16,8 @@ LAYERS = (
     {"distribution"},
     {"engine"},
     {"apps"},
+    {"inspection"},
+    {"operations"},
     {"ansible", "dev", "lab", "takeover", "verify"},
     {"cli"},
     {"__main__"},

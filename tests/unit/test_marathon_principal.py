@@ -13,11 +13,11 @@ from typing import cast
 
 import pytest
 
-from mesosctl.engine import principal as engine
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.model import Cluster, Host, MarathonSettings, Mesos, MesosMaster, Role
+from mesosctl.operations import principal as engine
 from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.reader import ResultReader

@@ -18,14 +18,14 @@ from mesosctl import tasks
 from mesosctl.cli.bundle import bundle as command
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledImage, BundleManifest, OfflineBundle, TargetSystem
-from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.offline import BundleSource
-from mesosctl.engine.services import start_steps
-from mesosctl.engine.workflow import Step, steps_for
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
+from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster, DockerSettings, Host, Role, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
+from mesosctl.operations.offline import BundleSource
+from mesosctl.operations.services import start_steps
+from mesosctl.operations.workflow import Step, steps_for
 from mesosctl.resources.types import Delivery, Packages
 from mesosctl.tasks import Stage
 
@@ -154,7 +154,7 @@ class Looked:
                 answer.line(f"n {line}")
             return answer
 
-        monkeypatch.setattr("mesosctl.engine.offline.ask_one", ask_one)
+        monkeypatch.setattr("mesosctl.operations.offline.ask_one", ask_one)
         self.cluster = cluster(distribution="preinstalled")
         self.facts = {host: requirements.fresh(system)}
         self.alive = [self.cluster.host(host)]

@@ -12,8 +12,8 @@ from mesosctl.distribution.offline import contents, dnf, requirements
 from mesosctl.distribution.offline.contents import BundleManifest
 from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.distribution.offline.root import SignedRepository
-from mesosctl.engine.offline import BundleSource
 from mesosctl.errors import RefusedError, UsageError
+from mesosctl.operations.offline import BundleSource
 from tests.unit.test_offline import ROCKY, STEPS, Looked, cluster
 
 TABLE = """\

@@ -16,11 +16,12 @@ import msgspec
 import pytest
 
 from mesosctl.distribution.offline import contents as bundles
-from mesosctl.engine import audit, keys
-from mesosctl.engine.backup import contents, controller, sealed, trees
+from mesosctl.engine import audit
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import key_files as keys
+from mesosctl.operations.backup import contents, controller, sealed, trees
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import Block, Command, File, Resource, SettingLine
 from mesosctl.security import vault

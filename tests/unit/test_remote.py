@@ -10,8 +10,8 @@ from typing import BinaryIO
 import pytest
 
 from mesosctl.engine.command import run_command
-from mesosctl.engine.logs import LogLine, LogReader, moment, service_named
 from mesosctl.errors import UsageError
+from mesosctl.inspection.logs import LogLine, LogReader, moment, service_named
 from mesosctl.transport import Completed, TransportError
 from mesosctl.verify.backend import Backend
 

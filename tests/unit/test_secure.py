@@ -15,17 +15,17 @@ from pathlib import Path
 import pytest
 
 from mesosctl.apps import endpoints
-from mesosctl.engine.backup import controller
-from mesosctl.engine.doctor import diagnose
-from mesosctl.engine.status import ClusterStatus
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.operations.backup import controller
 from mesosctl.resources.types import Command, File
 from mesosctl.runtime.marathon import tls as marathon_tls
 from mesosctl.runtime.tls import tls

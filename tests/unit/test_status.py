@@ -13,11 +13,11 @@ import pytest
 
 from mesosctl import tasks
 from mesosctl.cli.summary import versions_text
-from mesosctl.engine import services
-from mesosctl.engine.status import ClusterStatus, read
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import services
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Service
 from mesosctl.tasks.components import COMPONENTS

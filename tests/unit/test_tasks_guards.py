@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.workflow import refuse
 from mesosctl.errors import RefusedError
 from mesosctl.facts import PackageFacts, assumed
 from mesosctl.model import (
@@ -20,6 +19,7 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import Tarball
+from mesosctl.operations.workflow import refuse
 from mesosctl.tasks import safety_checks
 
 ZOOKEEPER, AGENT = frozenset({Role.ZOOKEEPER}), frozenset({Role.AGENT})

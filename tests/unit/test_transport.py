@@ -9,11 +9,11 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mesosctl.engine import keys
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Secret, Ssh
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState
+from mesosctl.operations import key_files as keys
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.host_key_scan import HostKeyScan, State, listed, store

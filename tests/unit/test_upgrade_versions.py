@@ -9,13 +9,13 @@ import pytest
 
 from mesosctl import __version__
 from mesosctl.cli import versions
-from mesosctl.engine.package_versions import HostPackages, PackageVersion, named, read, turn
-from mesosctl.engine.upgrade import Former, upgrade_steps
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages, MesosTarball, Tarball
+from mesosctl.operations.package_versions import HostPackages, PackageVersion, named, read, turn
+from mesosctl.operations.upgrade import Former, upgrade_steps
 from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Service
 from mesosctl.tasks.status import HostStatus

@@ -12,12 +12,12 @@ from click.testing import CliRunner
 from cryptography import x509
 
 from mesosctl.cli.render import render
-from mesosctl.engine.check import CheckSeverity, zookeeper_tls
-from mesosctl.engine.doctor import diagnose
 from mesosctl.engine.probe import script
-from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import assumed
 from mesosctl.facts.zookeeper import ZooKeeperFacts
+from mesosctl.inspection.check import CheckSeverity, zookeeper_tls
+from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import TlsPhase
 from mesosctl.resources.types import File, FileReverted

@@ -18,9 +18,9 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
-from mesosctl.engine.backup.contents import Data, Nodes, Znode
-from mesosctl.engine.backup.znodes import OWN, ForeignError, ZooKeeper
 from mesosctl.model import Cluster
+from mesosctl.operations.backup.contents import Data, Nodes, Znode
+from mesosctl.operations.backup.znodes import OWN, ForeignError, ZooKeeper
 
 REGISTRY = "/registry"
 """The node of the bundled runtime that its programs read first. They refuse to start if it contains more than a number

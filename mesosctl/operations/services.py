@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mesosctl import tasks
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command, Resource, Service

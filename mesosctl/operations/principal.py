@@ -11,9 +11,9 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from mesosctl.engine.run import Run
-from mesosctl.engine.services import start_steps, stop_step
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.services import start_steps, stop_step
 from mesosctl.report import HostFailure, Result, Status
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Command, Resource

@@ -14,12 +14,12 @@ import shlex
 from collections.abc import Sequence
 
 from mesosctl import tasks
-from mesosctl.engine import workflow
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import workflow
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.tasks import Stage

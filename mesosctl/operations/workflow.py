@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
 from mesosctl import tasks
-from mesosctl.engine import ensemble, keys, removals
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.run import Options, Run
 from mesosctl.engine.stage import StageRun
+from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, checks_page
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, TlsPhase
+from mesosctl.operations import ensemble, removals
+from mesosctl.operations import key_files as keys
 from mesosctl.report import Report, ReportListener
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
@@ -26,16 +28,6 @@ from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.zookeeper import members, tls
 from mesosctl.tasks.zookeeper.members import MemberChange
 from mesosctl.transport import Transport
-
-ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]
-
-
-@dataclass(frozen=True, slots=True)
-class Step:
-    """One stage of a workflow, and what its hosts need, given their facts."""
-
-    stage: tasks.Stage
-    resources: ResourcesOf
 
 
 class InstallSource(Protocol):
@@ -187,7 +179,7 @@ def _tls_phases(run: Run, cluster: Cluster, steps: Sequence[Step]) -> list[TlsPh
 
 def _change_principal(run: Run, cluster: Cluster, mode: Mode) -> None:
     """Before the Marathons restart: Apache's masters would refuse another principal."""
-    from mesosctl.engine import principal  # it uses the steps of this module
+    from mesosctl.operations import principal  # it uses the steps of this module
 
     if principal.is_due(run, cluster):
         if mode.write:

@@ -58,7 +58,7 @@ def foresee(host: Host, wanted: Sequence[Resource], execute: Execute) -> Package
     names = dict.fromkeys(name for item in packages for name in item.names)
     nonce = secrets.token_hex(8)
     answer = PrintedValues(nonce)
-    body = script("removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
+    body = script("operations/removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
     execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)
     if not answer.complete:
         raise lost(host.name)

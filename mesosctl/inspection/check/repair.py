@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
 
-from mesosctl.engine.check import CheckResult, CheckSeverity
-from mesosctl.engine.workflow import Step
+from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
+from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, hosts_file, selinux

@@ -22,15 +22,16 @@ from mesosctl.distribution import bundled, tarball
 from mesosctl.distribution.offline import contents, dnf, requirements
 from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.images import LAYERS
-from mesosctl.engine import removals
-from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.probe import ask_one, script
 from mesosctl.engine.run import FACTS_STAGE, Run
-from mesosctl.engine.workflow import IMAGES, PARTS, Step
+from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import removals
+from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
 from mesosctl.tasks import apt_key
@@ -188,9 +189,9 @@ class BundleSource:
             "source": SOURCE,
         }
         return (
-            script("offline.sh", {})
-            + script("offline_look.sh", look)
-            + script("removals.sh", {"manager": system.manager, "names": " ".join(names)})
+            script("operations/offline.sh", {})
+            + script("operations/offline_look.sh", look)
+            + script("operations/removals.sh", {"manager": system.manager, "names": " ".join(names)})
         )
 
     def _read(
@@ -277,7 +278,7 @@ class BundleSource:
             Delivery(
                 name=f"{' and '.join(what)} of the bundle ({size / 1e6:.0f} MB)",
                 check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {state} ]',
-                apply=script("offline.sh", {}) + script("offline_unpack.sh", values),
+                apply=script("operations/offline.sh", {}) + script("operations/offline_unpack.sh", values),
                 files=tuple(self._archives([member for member in members if _name(member) not in needs.there])),
             )
         ]

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.facts import Facts
+from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster
 from mesosctl.tasks import safety_checks
 

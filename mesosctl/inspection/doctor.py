@@ -14,13 +14,13 @@ from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 
-from mesosctl.engine.check import CheckResult, CheckSeverity
 from mesosctl.engine.failure_causes import NO_SPACE
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
-from mesosctl.engine.status import ClusterStatus
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
+from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault

@@ -1,4 +1,4 @@
-"""The part of the preflight check that looks beyond a host's own files: the variables of probes.sh."""
+"""The part of the preflight check that looks beyond a host's own files: the variables of deep_facts.sh."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ def program(cluster: Cluster, host: Host) -> str:
     calls = list(ports.calls(cluster, host))
     names = [host.name, *(other.name for other, _ in calls)]
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.environment(cluster)]
-    return script("room.sh", {}) + script(
-        "check/probes.sh",
+    return script("engine/room.sh", {}) + script(
+        "engine/deep_facts.sh",
         {
             "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
             "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),

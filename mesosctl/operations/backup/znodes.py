@@ -15,9 +15,9 @@ from typing import Any
 
 from kazoo.exceptions import KazooException, NoAuthError
 
-from mesosctl.engine.backup.contents import Nodes, Znode
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Role
+from mesosctl.operations.backup.contents import Nodes, Znode
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport import TransportError
 from mesosctl.transport.ssh import Forwarder

@@ -5,8 +5,8 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from mesosctl.engine.check import CheckResult, HostView
 from mesosctl.facts import Facts, ListeningPort
+from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.ports import Port, calls, listening
 

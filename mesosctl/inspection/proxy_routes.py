@@ -13,10 +13,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 from urllib.parse import urlsplit
 
-from mesosctl.engine import go_proxy
 from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection import go_proxy
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.common import bracketed, is_address
 from mesosctl.tasks.proxy import no_proxy
@@ -87,7 +87,7 @@ def gather(run: Run, wanted: Sequence[str]) -> dict[str, tuple[frozenset[str], l
     git = [re.sub("^http://", "git://", address) for address in wanted if not address.startswith("https://")]
     git = list(dict.fromkeys(git))
     variables = {"home": "/root", "addresses": " ".join(web), "git_addresses": " ".join(git)}
-    text = script("proxy_env.sh", variables) + script("proxy_routes.sh", {})
+    text = script("inspection/proxy_env.sh", variables) + script("inspection/proxy_routes.sh", {})
     answers = ask(run, "proxy test", lambda host: text)
     return {
         host.name: (tools(answers[host.name]), list(read(run.cluster, host, answers[host.name], web, git)))

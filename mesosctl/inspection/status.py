@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
-from mesosctl.engine.check.probes import data_folders
+from mesosctl.engine.deep_facts import data_folders
 from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
 from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
@@ -97,7 +97,7 @@ def gather(run: Run) -> ClusterStatus:
             "prefix": cluster.mesos.prefix,
         }
         questions = (component.probe.ask(cluster, host) for component in present)
-        return "".join((script("room.sh", {}), script("status.sh", variables), *questions))
+        return "".join((script("engine/room.sh", {}), script("inspection/status.sh", variables), *questions))
 
     answers = ask(run, "status", body)
     hosts = tuple(

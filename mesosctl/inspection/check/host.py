@@ -6,7 +6,7 @@ import re
 import time
 from collections.abc import Iterator
 
-from mesosctl.engine.check import CheckResult, HostView
+from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.model import Role, SelinuxMode
 from mesosctl.tasks import components, java
 from mesosctl.tasks.docker import engine as docker

@@ -114,7 +114,7 @@ def findings(
     `facts` are the deep facts of the hosts that answered, `failures` says why others did not; hosts that are in
     neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
     """
-    from mesosctl.engine.check import safety, zookeeper_tls
+    from mesosctl.inspection.check import safety, zookeeper_tls
 
     found: list[CheckResult] = []
     clock = median(each.clock for each in facts.values()) if facts else 0.0
@@ -169,7 +169,7 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
 
 
 def _host(view: HostView) -> Iterator[CheckResult]:
-    from mesosctl.engine.check import host, network
+    from mesosctl.inspection.check import host, network
 
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")

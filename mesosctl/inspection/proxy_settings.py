@@ -40,7 +40,7 @@ class ToolSetting:
 
 def gather(run: Run) -> dict[str, list[ToolSetting]]:
     """The settings of each host of a run, by host; those of tools that are not installed are left out."""
-    text = script("proxy_env.sh", {"home": "/root"}) + script("proxy_settings.sh", {})
+    text = script("inspection/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy_settings.sh", {})
     answers = ask(run, "proxy show", lambda host: text)
     return {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
 

@@ -123,7 +123,7 @@ def _on_hosts(
     follow: bool,
 ) -> None:
     body = script(
-        "logs.sh",
+        "inspection/logs.sh",
         {
             "unit": component.service,
             "file": component.log(run.cluster),

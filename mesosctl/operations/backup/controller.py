@@ -15,12 +15,12 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.engine.backup.contents import BackupFile, Contents, Data
 from mesosctl.engine.lock import owner
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState, state_home
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.tasks.ssh_keys import key_of
 

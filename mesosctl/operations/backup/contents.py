@@ -10,9 +10,9 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.engine.backup import sealed
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
+from mesosctl.operations.backup import sealed
 from mesosctl.private_files import write_private
 
 

@@ -1,0 +1,21 @@
+"""A stage together with the resources that it gives each host."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.resources.types import Resource
+from mesosctl.tasks import Stage
+
+ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]
+
+
+@dataclass(frozen=True, slots=True)
+class Step:
+    """One stage of a workflow, and what its hosts need, given their facts."""
+
+    stage: Stage
+    resources: ResourcesOf
