@@ -1,6 +1,7 @@
 ---
 # A cluster on virtual machines, checked with testinfra. It needs a runner with the shell executor on a machine with KVM,
-# Vagrant, vagrant-libvirt and Python 3.11 or newer, and with the tag vagrant.
+# Vagrant, vagrant-libvirt and Python 3.11 or newer, and with the tag vagrant. The first job builds the box, for which the
+# runner needs sudo and the programs in docs/vagrant.md; or set MESOSCTL_VAGRANT_BOX to the address of a box.
 vagrant:
   tags: [vagrant]
   variables:
@@ -10,6 +11,10 @@ vagrant:
     - python3 -m venv .venv
     - . .venv/bin/activate
     - pip install .
+    - |
+      if [ -z "${MESOSCTL_VAGRANT_BOX:-}" ] && ! vagrant box list | grep '^mesosctl-vagrant '; then
+        sudo .venv/bin/python vagrant/build.py libvirt
+      fi
   script:
     - vagrant up
     - mesosctl bootstrap --yes

@@ -1,5 +1,6 @@
 # The machines of inventory.vagrant.yaml, for the providers libvirt, virtualbox and docker. See docs/vagrant.md.
 
+require_relative "vagrant/box"
 require_relative "vagrant/docker_network"
 require_relative "vagrant/host_key"
 require_relative "vagrant/machines"
@@ -8,13 +9,13 @@ require_relative "vagrant/provision"
 inventory_file = File.expand_path(ENV.fetch("MESOSCTL_VAGRANT_INVENTORY", "inventory.vagrant.yaml"), __dir__)
 machines = Machines.read(inventory_file)
 release = ENV.fetch("MESOSCTL_VAGRANT_RELEASE", "bookworm") # or trixie, Debian 13
-box = ENV.fetch("MESOSCTL_VAGRANT_BOX", "debian/#{release}64")
+box = ENV["MESOSCTL_VAGRANT_BOX"].then { |value| value unless value == "" }
 memory = Integer(ENV.fetch("MESOSCTL_VAGRANT_MEMORY", "1024")) # megabytes
 cpus = Integer(ENV.fetch("MESOSCTL_VAGRANT_CPUS", "1"))
 provision = ENV["MESOSCTL_VAGRANT_PROVISION"] == "1"
 
 Vagrant.configure("2") do |config|
-  config.vm.box = box
+  config.vm.box_check_update = false
   config.ssh.insert_key = false # or the inventory could not name the key
   config.vm.synced_folder ".", "/vagrant", disabled: true
 
@@ -24,20 +25,21 @@ Vagrant.configure("2") do |config|
       machine.ssh.username = host.user
 
       machine.vm.provider "libvirt" do |libvirt, override|
+        Box.use(Box.source("libvirt", release, box, __dir__), override)
         override.vm.network "private_network", ip: host.address
         libvirt.memory = memory
         libvirt.cpus = cpus
       end
 
       machine.vm.provider "virtualbox" do |virtualbox, override|
+        Box.use(Box.source("virtualbox", release, box, __dir__), override)
         override.vm.network "private_network", ip: host.address
         virtualbox.memory = memory
         virtualbox.cpus = cpus
         virtualbox.linked_clone = true
       end
 
-      machine.vm.provider "docker" do |docker, override|
-        override.vm.box = nil
+      machine.vm.provider "docker" do |docker|
         docker.image = "mesosctl-vagrant:#{release}" # made by vagrant/build.py
         docker.has_ssh = true
         docker.volumes = ["/var/lib/docker"]
@@ -52,6 +54,10 @@ Vagrant.configure("2") do |config|
         ]
       end
 
+      machine.trigger.before :up do |trigger|
+        trigger.name = "The box"
+        trigger.ruby { |_, vm| Box.require_built(vm, release, __dir__) if vm.provider_name == :libvirt }
+      end
       machine.trigger.before :up do |trigger|
         trigger.name = "Docker's network"
         trigger.ruby { |_, vm| DockerNetwork.make(host.address) if vm.provider_name == :docker }

@@ -1,7 +1,7 @@
-"""Makes what the Vagrantfile starts machines from, where nothing can be downloaded. Run as root:
+"""Makes what the Vagrantfile starts machines from. Run as root:
 
     python3 vagrant/build.py docker     the image of the provider docker; for Debian 13: docker trixie
-    python3 vagrant/build.py libvirt    a box for the provider libvirt, from the same file system
+    python3 vagrant/build.py libvirt    a box for the provider libvirt, from the same file system; also libvirt trixie
 
 Both have what a bootstrap installs already in them, like the hosts of `mesosctl lab`, whose image they are made of. The
 box has one disk of 10 GB with an ext4 file system; GRUB starts it from the gap before the first partition.
@@ -29,7 +29,7 @@ from mesosctl.lab.image import ensure
 from mesosctl.lab.state import locked
 
 FILES = Path(__file__).parent / "image"
-BOX = Path(__file__).parents[1] / "build" / "mesosctl-vagrant.box"
+BOXES = Path(__file__).parents[1] / "build"
 IMAGE = "mesosctl-vagrant"
 MACHINE = f"{IMAGE}-machine"
 GRUB = Path("/usr/lib/grub/i386-pc")
@@ -52,24 +52,38 @@ def docker_image(docker: DockerEngine, release: Release = Release.BOOKWORM) -> N
     with locked("labs", lambda: tell("waiting for a lab to come up")):
         base = ensure(docker, ImageKind.BAKED, tell, release)
         build(docker, "docker", f"{IMAGE}:{release}", base)
-    chosen = "" if release is Release.BOOKWORM else f"MESOSCTL_VAGRANT_RELEASE={release} "
-    tell(f"the image {IMAGE}:{release} is ready; next: {chosen}vagrant up --provider=docker")
+    tell(f"the image {IMAGE}:{release} is ready; next: {selection(release)}vagrant up --provider=docker")
 
 
-def libvirt_box(docker: DockerEngine) -> None:
+def box_file(release: Release) -> Path:
+    """Where the Vagrantfile looks for the box of a release (box.rb)."""
+    return BOXES / (f"{IMAGE}.box" if release is Release.BOOKWORM else f"{IMAGE}-{release}.box")
+
+
+def libvirt_box(docker: DockerEngine, release: Release = Release.BOOKWORM) -> None:
     """Make the box of the provider libvirt."""
     check_programs()
-    docker_image(docker)
+    docker_image(docker, release)
     tell("installing a kernel")
-    build(docker, "libvirt", MACHINE, f"{IMAGE}:{Release.BOOKWORM}")
-    BOX.parent.mkdir(exist_ok=True)
-    with tempfile.TemporaryDirectory(dir=BOX.parent) as name:
+    build(docker, "libvirt", MACHINE, f"{IMAGE}:{release}")
+    box = box_file(release)
+    BOXES.mkdir(exist_ok=True)
+    with tempfile.TemporaryDirectory(dir=BOXES) as name:
         folder = Path(name)
         unpack(docker, folder / "root")
         tell("making the disk")
         disk(folder)
-        pack(folder)
-    tell(f"{BOX} is ready; next: vagrant box add --force --name {IMAGE} {BOX}")
+        pack(folder, box)
+    checkout = BOXES.parent.stat()
+    for path in (BOXES, box):  # or the owner of the checkout could not clean it after sudo
+        os.chown(path, checkout.st_uid, checkout.st_gid)
+    tell(f"{box} is ready; next: {selection(release)}vagrant up --provider=libvirt")
+    tell(f"if Vagrant has an earlier build, replace it first: vagrant box add --force --name {box.stem} {box}")
+
+
+def selection(release: Release) -> str:
+    """The variable that makes the Vagrantfile use a release, to be put before a command."""
+    return "" if release is Release.BOOKWORM else f"MESOSCTL_VAGRANT_RELEASE={release} "
 
 
 def check_programs() -> None:
@@ -137,7 +151,7 @@ def disk(folder: Path) -> None:
     step("qemu-img", "convert", "-c", "-fraw", "-Oqcow2", str(raw), str(folder / "box.img"))
 
 
-def pack(folder: Path) -> None:
+def pack(folder: Path, target: Path) -> None:
     """Put the box together as vagrant-libvirt wants it, whole or not at all."""
     (folder / "metadata.json").write_text(
         json.dumps({"provider": "libvirt", "format": "qcow2", "virtual_size": GIGABYTES})
@@ -146,7 +160,7 @@ def pack(folder: Path) -> None:
     with tarfile.open(folder / "box", "w") as box:
         for name in ("metadata.json", "Vagrantfile", "box.img"):
             box.add(folder / name, name)
-    (folder / "box").replace(BOX)
+    (folder / "box").replace(target)
 
 
 def step(*command: str, text: str | None = None, stdin: IO[bytes] | None = None) -> None:
@@ -168,10 +182,10 @@ def tell(text: str) -> None:
 
 
 def main(arguments: list[str]) -> int:
-    works: dict[tuple[str, ...], Callable[[DockerEngine], None]] = {
-        ("docker", str(release)): partial(docker_image, release=release) for release in Release
-    }
-    works |= {("docker",): docker_image, ("libvirt",): libvirt_box}
+    works: dict[tuple[str, ...], Callable[[DockerEngine], None]] = {}
+    for provider, make in (("docker", docker_image), ("libvirt", libvirt_box)):
+        works[provider,] = make
+        works |= {(provider, str(release)): partial(make, release=release) for release in Release}
     work = works.get(tuple(arguments))
     if not work:
         print(__doc__, file=sys.stderr)

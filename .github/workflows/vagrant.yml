@@ -22,11 +22,21 @@ jobs:
           echo "deb [signed-by=/usr/share/keyrings/hashicorp.gpg] https://apt.releases.hashicorp.com noble main" |
             sudo tee /etc/apt/sources.list.d/hashicorp.list
           sudo apt-get update
-          sudo apt-get install -y vagrant qemu-system-x86 libvirt-daemon-system libvirt-dev build-essential
-          sudo usermod --append --groups libvirt "$(id -un)" # polkit lets this group use libvirt, without a new login
+          sudo apt-get install -y vagrant qemu-system-x86 libvirt-daemon-system libvirt-dev build-essential acl
+          # Ubuntu opens the socket only to the group libvirt, and the job's shells do not get a group that is added now.
+          sudo usermod --append --groups libvirt "$(id -un)"
+          sudo systemctl start libvirtd.socket libvirtd.service
+          sudo setfacl --modify "user:$(id -un):rw" /run/libvirt/libvirt-sock
+          virsh --connect qemu:///system version
           vagrant plugin install vagrant-libvirt
       - name: Install mesosctl
         run: pip install .
+      - name: Build the box
+        run: |
+          sudo apt-get install -y mmdebstrap debian-archive-keyring e2fsprogs fdisk grub-common grub-pc-bin qemu-utils
+          # mmdebstrap trusts the keys that this machine's apt trusts.
+          sudo cp /usr/share/keyrings/debian-archive-keyring.gpg /etc/apt/trusted.gpg.d/
+          sudo "$(command -v python)" vagrant/build.py libvirt
       - name: Make the machines, and a cluster on them
         run: |
           vagrant up

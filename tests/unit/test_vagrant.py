@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import re
+import runpy
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from mesosctl.distribution.debian import Release
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 
@@ -66,3 +68,27 @@ def test_the_vagrantfile_reads_what_mesosctl_reads(tmp_path: Path) -> None:
         "a 192.0.2.1 vagrant",
         "b 192.0.2.2 vagrant",
     ]
+
+
+def box(provider: str, release: str, choice: str = "") -> list[str]:
+    """The name and the address of the box that the Vagrantfile uses."""
+    ruby = shutil.which("ruby")
+    if not ruby:
+        pytest.skip("needs ruby")
+    show = "require ARGV[0]; puts Box.source(ARGV[2], ARGV[3], ARGV[4], ARGV[1]).to_a.compact"
+    command = [ruby, "-e", show, str(ROOT / "vagrant/box.rb"), str(ROOT), provider, release, *choice.split()]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+
+
+@pytest.mark.parametrize("release", Release)
+def test_libvirt_starts_from_the_box_that_is_built(release: Release) -> None:
+    built = runpy.run_path(str(ROOT / "vagrant/build.py"))["box_file"](release)
+    assert box("libvirt", release) == [built.stem, str(built)]
+
+
+def test_only_a_box_given_by_name_has_no_address() -> None:
+    assert box("virtualbox", "bookworm")[1].startswith("https://cloud-images.ubuntu.com/")
+    assert box("libvirt", "bookworm", "ours/debian") == ["ours/debian"]
+    local, remote = (box("libvirt", "bookworm", choice) for choice in ("package.box", "https://a.example/package.box"))
+    assert (local[1], remote[1]) == (str(ROOT / "package.box"), "https://a.example/package.box")
+    assert local[0] != remote[0]
