@@ -52,8 +52,10 @@ class MarathonClient:
         return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
 
     def app(self, id: str) -> Json:
-        """The app with its tasks, deployments and last failure. Raises NotFound."""
-        query = {"embed": [f"app.{each}" for each in ("tasks", "counts", "deployments", "lastTaskFailure")]}
+        """The app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
+        query = {
+            "embed": [f"app.{each}" for each in ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")]
+        }
         found = self._object(f"/v2/apps{_path(id)}", query).get("app")
         if not isinstance(found, dict):
             raise MarathonError(f"has no app in its answer about {id}", where=self.url)

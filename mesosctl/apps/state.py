@@ -1,4 +1,7 @@
-"""The state of apps, from Marathon's JSON: their instances and addresses, why one is waiting, and the last failure."""
+"""The state of apps, from Marathon's JSON: their instances and addresses, why one is waiting, and the last failure.
+
+Status and cause are Marathon's `diagnosis`. They are derived here only for Marathons that have none.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +10,13 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from mesosctl.model.app_diagnosis import AppDiagnosis, app_diagnosis
+
 Json = dict[str, Any]
 
 ADDED_FIELDS = (
     *("id", "version", "versionInfo", "deployments", "tasks", "lastTaskFailure", "taskStats", "readinessCheckResults"),
-    *("tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy"),
+    *("tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy", "diagnosis"),
 )
 """Fields that Marathon adds to a definition when it shows an app."""
 WORDS = {
@@ -51,10 +56,13 @@ class Waiting:
     offers: int
     """Number of offers that were considered."""
     reasons: tuple[Reason, ...]
+    diagnosis: AppDiagnosis | None = None
 
     @property
     def why(self) -> tuple[str, ...]:
         """The reasons without numbers, which change constantly."""
+        if self.diagnosis and self.diagnosis.status == "waiting":
+            return (self.diagnosis.message,)
         if self.delay:
             return ("retried after a delay, because it failed",)
         if not self.offers:
@@ -62,6 +70,8 @@ class Waiting:
         return tuple(reason.words for reason in self.reasons) or ("no offer matches yet",)
 
     def __str__(self) -> str:
+        if self.diagnosis and (self.diagnosis.status == "waiting" or (self.delay and self.diagnosis.message)):
+            return self.diagnosis.message
         if self.delay or not self.reasons:
             return self.why[0].replace("a delay", f"another {self.delay:.0f} s")
         return ", ".join(map(str, self.reasons))
@@ -133,6 +143,7 @@ class AppState:
     deployments: tuple[str, ...]
     waiting: Waiting | None
     failure: TaskFailure | None
+    diagnosis: AppDiagnosis | None = None
 
     def count(self, state: str) -> int:
         """Instances of the present configuration in a state."""
@@ -166,7 +177,9 @@ class AppState:
 
     @property
     def status(self) -> str:
-        """The status in one word, as on Marathon's page."""
+        """The status in one word."""
+        if self.diagnosis:
+            return self.diagnosis.status
         if self.deployments:
             return "deploying"
         if self.waiting and self.waiting.delay:
@@ -178,6 +191,11 @@ class AppState:
         if self.unhealthy:
             return "unhealthy"
         return "running" if self.ready else "unsettled"
+
+    @property
+    def cause(self) -> str:
+        """Why the app is failing, waiting or unhealthy; "" if it is not, or if that is unknown."""
+        return self.diagnosis.message if self.diagnosis else str(self.waiting or "")
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -223,6 +241,7 @@ def _state(app: Json, item: Json | None) -> AppState:
         deployments=tuple(str(each.get("id")) for each in app.get("deployments") or ()),
         waiting=_waiting(item) if item else None,
         failure=_failure(app.get("lastTaskFailure")),
+        diagnosis=app_diagnosis(app.get("diagnosis")),
     )
 
 
@@ -256,6 +275,7 @@ def _waiting(item: Json) -> Waiting:
         delay=0.0 if delay.get("overdue", True) else float(delay.get("timeLeftSeconds", 0)) or 1.0,
         offers=int(summary.get("processedOffersCount", 0)),
         reasons=tuple(_reason(each) for each in reasons if each.get("declined")),
+        diagnosis=app_diagnosis(item.get("diagnosis")),
     )
 
 

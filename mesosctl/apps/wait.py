@@ -16,7 +16,7 @@ EVERY = 0.5
 """Seconds between two requests for the state."""
 GRACE = 10.0
 """Seconds that instances must keep running after their deployment is done: one that has just failed is restarted."""
-EMBED = ("tasks", "counts", "deployments", "lastTaskFailure")
+EMBED = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
 
 
 @dataclass(frozen=True, slots=True)

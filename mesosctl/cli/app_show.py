@@ -29,6 +29,8 @@ COLOURS = {
     "running": "green",
     "deploying": "yellow",
     "waiting": "yellow",
+    "starting": "yellow",
+    "failing": "red",
     "delayed": "red",
     "unhealthy": "red",
     "unsettled": "yellow",
@@ -63,6 +65,9 @@ def list_(label: str | None, part: str | None, output: str, site: Site) -> None:
     used = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(rows[0]) - 1))
     room = max(shutil.get_terminal_size((120, 40)).columns - used, 20)
     table([(*row[:-1], _cut(row[-1], room)) for row in rows])
+    troubled = [state for state in found.values() if state.cause]
+    for line in ("", *(f"{state.id}: {state.cause}" for state in troubled)) if troubled else ():
+        click.echo(line)
 
 
 @click.command(short_help="Show an app, the addresses of its instances, and why one is waiting.")
@@ -110,8 +115,10 @@ def _told(app: Json, state: AppState, site: Site) -> Iterator[str]:
     yield f"version {state.version}{_ago(state.version)}"
     for id in state.deployments:
         yield f"deployment {id}"
-    if state.waiting:
-        yield click.style(f"{state.waiting.count} waiting: {state.waiting}", fg="yellow")
+    if state.cause:
+        waits = state.waiting and (state.status == "waiting" or not state.diagnosis)
+        label = f"{state.waiting.count} waiting" if state.waiting and waits else state.status
+        yield click.style(f"{label}: {state.cause}", fg="yellow" if waits else COLOURS.get(state.status))
     if state.failure:
         yield click.style(f"last failure: {state.failure}", fg="red")
         yield f"  {state.failure.task}{_ago(state.failure.at)}"

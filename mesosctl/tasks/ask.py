@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
+import json
+from typing import Any
+
 from mesosctl.templates.filters import sh
 
 
@@ -21,6 +26,20 @@ def get(address: str, port: str, path: str, *, tls: bool = False, credential: st
         ask = f"{credential}; {ask}"
     seconds = 15 if tls else 5  # a busy host takes long to start openssl
     return f"timeout {seconds} bash -c {sh(ask)} 2>/dev/null | tr -d '\\r'"
+
+
+def packed(command: str) -> str:
+    """A sh command that prints a long answer as one short word."""
+    return f"{command} | gzip -c | base64 -w 0"
+
+
+def unpacked(word: str) -> dict[str, Any]:
+    """The JSON object in a `packed` answer; empty if it is missing or cut off."""
+    try:
+        text = gzip.decompress(base64.b64decode(word)).decode()
+        return dict(json.loads(text[text.index("{") :]))
+    except (OSError, EOFError, ValueError):
+        return {}
 
 
 def basic(credential: str) -> str:

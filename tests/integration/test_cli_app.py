@@ -171,10 +171,11 @@ def test_shows_why_an_app_is_waiting(cli: Cli) -> None:
     (deployment,) = cli.get("/v2/deployments")
     assert "/stuck has 0 of 1 running" in told
     assert f"the deployment {deployment['id']} continues" in told
-    cli.marathon.until(lambda: "waiting: the constraints are not met" in cli("show", "stuck"))
+    cli.marathon.until(lambda: "1 waiting: the constraint " in cli("show", "stuck"))
     told = cli("wait", "stuck", "--timeout", "1", code=ExitCode.FAILED)
-    assert "an instance waits: the constraints are not met (1 of 1 offers)" in told
-    assert cli("list").splitlines()[1].split()[:2] == ["/stuck", "deploying"]
+    assert "an instance waits: the constraint " in told
+    assert " matches 0 of 1 agent" in told
+    assert cli("list").splitlines()[1].split()[:2] == ["/stuck", "waiting"]
 
     told = cli("scale", "stuck", "2", code=ExitCode.REFUSED)
     assert deployment["id"] in told

@@ -30,7 +30,7 @@ TASK_FIELDS = {
     "appId", "host", "id", "ipAddresses", "ports", "servicePorts", "slaveId", "state", "stagedAt", "startedAt",
     "version", "localVolumes",
 }  # fmt: skip
-QUEUE_FIELDS = {"app", "count", "delay", "since", "processedOffersSummary"}
+QUEUE_FIELDS = {"app", "count", "delay", "since", "processedOffersSummary", "diagnosis"}
 OFFERS_FIELDS = {
     "processedOffersCount", "unusedOffersCount", "lastUnusedOfferAt", "rejectSummaryLastOffers",
     "rejectSummaryLaunchAttempt",

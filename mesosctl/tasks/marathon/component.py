@@ -8,7 +8,9 @@ from dataclasses import dataclass, replace
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.resources.types import Resource
+from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.marathon import configuration, service
 from mesosctl.tasks.mesos import package
@@ -16,6 +18,10 @@ from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
 from mesosctl.text import plural
+
+_APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
+_TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")
+"""The names of metrics before Marathon 1.7, and since."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,6 +34,8 @@ class MarathonState:
     """Only the leader knows this and the following numbers."""
     tasks: int = 0
     """Tasks that are running."""
+    troubled: tuple[AppDiagnosis, ...] = ()
+    """Apps and pods that are failing, waiting or unhealthy."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -50,6 +58,8 @@ class Marathons:
     subscribed: bool | None = None
     """Whether Marathon's framework is subscribed to the leading master, without which no task starts; None if
     unknown."""
+    troubled: tuple[AppDiagnosis, ...] = ()
+    """Apps and pods that are failing, waiting or unhealthy. They do not make Marathon unhealthy."""
 
     @property
     def healthy(self) -> bool:
@@ -75,15 +85,17 @@ _standing=$({service.standing(cluster, host)})
 tell marathon "$_standing"
 if [ "$_standing" = leader ]; then
 	{service.metrics(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
-		metrics 'service.mesosphere.marathon[.a-z]*[.]count'
+		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {" ".join(f"-e {name}" for name in (*_APPS, *_TASKS))}
+	tell diagnoses "$({packed(service.troubled(cluster, host))})"
 fi
 """
 
 
 def read(answer: PrintedValues) -> MarathonState:
-    metrics, prefix = answer.metrics(), "service.mesosphere.marathon"
-    apps, tasks = (int(metrics.get(f"{prefix}.{name}.count", 0)) for name in ("app", "task.running"))
-    return MarathonState(standing=answer.first("marathon"), apps=apps, tasks=tasks)
+    metrics = answer.metrics()
+    apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
+    troubled = tuple(filter(None, map(app_diagnosis, unpacked(answer.first("diagnoses")).get("diagnoses") or ())))
+    return MarathonState(standing=answer.first("marathon"), apps=apps, tasks=tasks, troubled=troubled)
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
@@ -103,6 +115,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
         apps=first.apps,
         tasks=first.tasks,
         subscribed=None if frameworks is None or not found.leaders else service.framework(cluster) in frameworks,
+        troubled=first.troubled,
     )
 
 

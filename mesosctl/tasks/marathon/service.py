@@ -9,6 +9,7 @@ import re
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.app_diagnosis import TROUBLED
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.ask import basic, get
 from mesosctl.tasks.common import endpoint
@@ -51,6 +52,11 @@ def standing(cluster: Cluster, host: Host) -> str:
 def metrics(cluster: Cluster, host: Host) -> str:
     """A sh command that prints the answer of the host's Marathon to `/metrics`."""
     return _get(cluster, host, "/metrics")
+
+
+def troubled(cluster: Cluster, host: Host) -> str:
+    """A sh command that prints the diagnoses of the apps and pods that are failing, waiting or unhealthy."""
+    return _get(cluster, host, f"/v2/diagnoses?{'&'.join(f'status={status}' for status in TROUBLED)}")
 
 
 def address(cluster: Cluster, host: Host) -> str:

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import gzip
-import json
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
@@ -14,6 +11,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
+from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, service, start_scripts
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
@@ -104,7 +102,7 @@ if [ "$_standing" = leader ]; then
 	_metrics=$({service.master_metrics(cluster, host)})
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
-	tell slaves "$({service.agents(cluster, host)} | gzip -c | base64 -w 0)"
+	tell slaves "$({packed(service.agents(cluster, host))})"
 fi
 """
 
@@ -126,14 +124,9 @@ def read(answer: PrintedValues) -> MasterState:
     )
 
 
-def unpacked_agents(packed: str) -> list[dict[str, Any]]:
+def unpacked_agents(word: str) -> list[dict[str, Any]]:
     """The agents in the answer to `/slaves`; none if it is missing or cut off."""
-    try:
-        text = gzip.decompress(base64.b64decode(packed)).decode()
-        found = json.loads(text[text.index("{") :])
-    except (OSError, EOFError, ValueError):
-        return []
-    return [each for each in found.get("slaves") or () if isinstance(each, dict)]
+    return [each for each in unpacked(word).get("slaves") or () if isinstance(each, dict)]
 
 
 def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:

@@ -41,6 +41,7 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
         "status": "STABLE" if sum(current) >= pod.instances and len(current) == pod.instances else "DEGRADED",
         "instances": views,
         "terminationHistory": [_termination(failure)] if failure else [],
+        "diagnosis": marathon.diagnosis(pod),
     }
     changed = max([seconds(pod.version), *(each.since for each in instances)])
     return {**view, **_times(changed), "lastChanged": version_text(changed)}

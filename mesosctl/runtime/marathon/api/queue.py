@@ -31,7 +31,12 @@ class Queue:
         with_offers = "lastUnusedOffers" in request.query.getall("embed", [])
 
         def view() -> object:
-            return {"queue": Later(lambda item: _view(item, with_offers), self._context.marathon.queue())}
+            marathon = self._context.marathon
+
+            def diagnosed(item: QueueItem) -> Json:
+                return {**_view(item, with_offers), "diagnosis": marathon.diagnosis(item.app)}
+
+            return {"queue": Later(diagnosed, marathon.queue())}
 
         return await long_answer(self._context, request, view)
 

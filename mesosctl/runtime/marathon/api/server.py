@@ -16,6 +16,7 @@ from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, negotiated, uncached
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
+from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
 from mesosctl.runtime.marathon.api.errors import ApiError, json_errors
 from mesosctl.runtime.marathon.api.events import Events
 from mesosctl.runtime.marathon.api.groups import Groups
@@ -36,7 +37,7 @@ def application(context: Context, proxy: Proxy) -> web.Application:
     middlewares = [*outer, _limit(flags), *_authentication(flags), *inner]
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
     app.on_response_prepare.extend([uncached, origins.announce])
-    for part in (Apps, Pods, Groups, Tasks, DeploymentRoutes, Queue, System, Logging, Events, Subscriptions):
+    for part in (Apps, Pods, Groups, Tasks, DeploymentRoutes, Queue, Diagnoses, System, Logging, Events, Subscriptions):
         app.router.add_routes(part(context).routes())
     app.router.add_routes(page.routes())
     app.router.register_resource(TolerantPaths(app.router))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import time
+from collections import Counter
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
@@ -18,6 +19,7 @@ from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.statistics import counts
 from mesosctl.runtime.marathon.api.views import tasks_of
+from mesosctl.runtime.marathon.core.diagnosis import AppStatus
 from mesosctl.runtime.marathon.version import NAME, VERSION
 
 Json = dict[str, Any]
@@ -159,6 +161,8 @@ class System:
                 "service.mesosphere.marathon.task.running.count": tasks["tasksRunning"],
                 "service.mesosphere.marathon.queue.count": sum(item.count for item in marathon.queue()),
             }
+            statuses = Counter(diagnosis.status for diagnosis in marathon.diagnoses())
+            gauges |= {f"service.mesosphere.marathon.status.{status}.count": statuses[status] for status in AppStatus}
         return gauges
 
 

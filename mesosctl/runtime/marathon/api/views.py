@@ -22,6 +22,7 @@ READINESS = "readiness"
 LAST_FAILURE = "lastTaskFailure"
 STATISTICS = "taskStats"
 FAILURES = "failures"
+DIAGNOSIS = "diagnosis"
 
 _PREFIXES = ("group.apps.", "apps.", "app.")
 _STATES = {
@@ -74,6 +75,8 @@ def app_view(context: Context, app: App, embed: Collection[str]) -> Json:
         view["readinessCheckResults"] = [readiness_view(result) for result in marathon.readiness(app.id)]
     if LAST_FAILURE in embed and (failure := context.archive.failures.get(app.id)):
         view["lastTaskFailure"] = failure
+    if DIAGNOSIS in embed:
+        view["diagnosis"] = marathon.diagnosis(app)
     return view
 
 

@@ -23,6 +23,7 @@ from mesosctl.runtime.protocol.tasks import TaskStatus
 
 _FIRST_AFTER_SECONDS = 5.0
 """Until the first health check of a task that runs, unless its interval is shorter."""
+_MOST_CHARACTERS = 300
 _replace = msgspec.structs.replace
 
 
@@ -73,6 +74,12 @@ class HealthChecks:
         if any(result is not None and not result.alive for result in results):
             return False
         return True if results and None not in results else None
+
+    def last_error(self, instance: Instance) -> str:
+        """Why an unhealthy instance has failed its check; "" if its agent does not say."""
+        causes = [result.last_failure_cause for result in self.results(instance) if result and not result.alive]
+        causes += [task.status.message for task in instance.tasks if task.status and task.status.healthy is False]
+        return " ".join(next(filter(None, causes), "")[:_MOST_CHARACTERS].split())
 
     def heard(self, instance: Instance) -> bool:
         """Whether all checks run by Marathon have been answered at least once."""
@@ -312,9 +319,8 @@ def _check_address(instance: Instance, check: AppHealthCheck) -> tuple[str, int]
     """Host and port that a health check asks; None if there are none."""
     if instance.agent is None or instance.task is None:
         return None
-    host = instance.agent.host
     if check.port is not None:
-        return host, check.port
+        return instance.agent.address or instance.agent.host, check.port
     return _port_address(instance, check.portIndex or 0)
 
 
@@ -324,7 +330,7 @@ def _port_address(instance: Instance, index: int) -> tuple[str, int] | None:
         return None
     port = instance.task.ports[index]
     if port is not None:
-        return instance.agent.host, port
+        return instance.agent.address or instance.agent.host, port
     asked = instance.app.ports[index]
     addresses = instance.task.addresses
     if isinstance(asked, PortMapping) and addresses:

@@ -10,6 +10,7 @@ import msgspec
 from mesosctl.marathon_model import Pod, RunSpec
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
+from mesosctl.runtime.marathon.core.crashes import Crashes, CrashKind
 from mesosctl.runtime.marathon.core.effects import LastFailureChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -105,6 +106,7 @@ class InstanceLifecycle:
         launcher: Launcher,
         health: HealthChecks,
         readiness: ReadinessChecks,
+        crashes: Crashes,
         reconcile_soon: Callable[[], None],
     ) -> None:
         self._options = options
@@ -114,6 +116,7 @@ class InstanceLifecycle:
         self._launcher = launcher
         self._health = health
         self._readiness = readiness
+        self._crashes = crashes
         self._kills = KillQueue(options, clock, effects)
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
@@ -212,6 +215,7 @@ class InstanceLifecycle:
             event = self._publish(events.unhealthy_kill(instance, reason))
             self._store_failure(event, TaskState.TASK_KILLED, _KILLED_AS_UNHEALTHY + reason)
             self._launcher.failed(instance.app)
+            self._crashes.note(instance, CrashKind.UNHEALTHY, reason)
             self.kill(instance)
 
     def check_overdue(self) -> None:
@@ -223,6 +227,8 @@ class InstanceLifecycle:
             if instance.condition is Condition.PROVISIONED and waited > self._options.confirm_timeout:
                 self._ended(instance, Condition.DROPPED, lambda: None)
             elif instance.condition in _NOT_RUNNING_YET and waited > self._options.launch_timeout:
+                late = f"not running after {self._options.launch_timeout:g} s"
+                self._crashes.note(instance, CrashKind.NOT_LAUNCHED, late)
                 self._kills.kill(instance)
 
     def _continue(self, instance: Instance, condition: Condition, status: TaskStatus, then: Callable[[], None]) -> None:
@@ -261,6 +267,7 @@ class InstanceLifecycle:
         now = self._clock.now()
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
             self._launcher.failed(instance.app)
+        self._crashes.ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
         waiting = _replace(
             instance,
@@ -314,6 +321,7 @@ class InstanceLifecycle:
 
     def _remove(self, instance: Instance, condition: Condition, then: Callable[[], None] = lambda: None) -> None:
         self._forget(instance)
+        self._crashes.forget(instance)
         if instance.reservation and instance.reservation.confirmed:
             self._launcher.release(instance.reservation)
         self._instances.remove(instance, condition, then)

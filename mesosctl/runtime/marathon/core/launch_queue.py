@@ -7,7 +7,7 @@ turns as well, until nothing waits or fits, so that instances spread over the ag
 from __future__ import annotations
 
 from collections import Counter, deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple
@@ -18,6 +18,7 @@ from mesosctl.marathon_model import Pod, RunSpec, config_version
 from mesosctl.runtime.clock import Clock, each_in_turn
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer
 from mesosctl.runtime.marathon.core.offer_resources import (
     find_volumes,
@@ -158,6 +159,27 @@ class Launcher:
             found.append(attempt.item(app, self._instances.count_waiting(app_id), self._delayed_until(app)))
         return found
 
+    def delay(self, app: RunSpec) -> float:
+        """Seconds until the backoff allows the next launch."""
+        until = self._backoff.until(app)
+        return max(0.0, until - self._clock.monotonic()) if until else 0.0
+
+    def seconds_ready(self, app_id: str) -> float | None:
+        """For how long an instance has lacked nothing but an offer; None if none waits, or during the backoff."""
+        instance = self._instances.next_waiting(app_id)
+        if instance is None or self.delay(app := self._definition(instance)):
+            return None
+        return self._clock.now() - max(instance.since, self._delayed_until(app), self._attempts.last_used(app_id))
+
+    def declined(self, app_id: str) -> list[DeclinedOffer]:
+        """The last offer of each agent, if it was declined for the configuration that waits now."""
+        if self._instances.next_waiting(app_id) is None:
+            return []
+        return self._attempts.declined(self._next_app(app_id))
+
+    def roles(self, app: RunSpec) -> Collection[str]:
+        return self._matcher.roles(app)
+
     def _delayed_until(self, app: RunSpec) -> float:
         """Seconds since the epoch; 0 without a delay."""
         until = self._backoff.until(app)
@@ -257,7 +279,7 @@ class Launcher:
                     return True
                 case reasons:
                     if not use.launched:  # otherwise it is not the whole offer any more
-                        attempt.unused(remaining.offer, reasons, now)
+                        attempt.unused(app, remaining, reasons, now)
                     if reasons == (Reason.CONSTRAINT,) and any(each.operator == "GROUP_BY" for each in app.constraints):
                         use.turns.append(app_id)  # it may fit once other groups have grown
         return False
@@ -389,19 +411,26 @@ class LaunchAttempt:
         self._processed = 0
         self._unused = 0
         self._last_unused: float | None = None
-        self._last_used: float | None = None
+        self.last_used: float | None = None
         self._declined: Counter[Reason] = Counter()
         """By the first reason that applies."""
         self._of_agent: dict[str, tuple[Reason, ...]] = {}
         self._offers: dict[str, UnusedOffer] = {}
         """By agent, the latest last."""
+        self.configuration = ""
+        self.declined: dict[str, DeclinedOffer] = {}
+        """The last offer of each agent that did not suit `configuration`."""
 
     def used(self, agent_id: str, now: float) -> None:
         self._processed += 1
-        self._last_used = now
+        self.last_used = now
+        self.declined.pop(agent_id, None)
         self._of_agent[agent_id] = ()
 
-    def unused(self, offer: Offer, reasons: Sequence[Reason], now: float) -> None:
+    def unused(self, app: RunSpec, remaining: RemainingOffer, reasons: Sequence[Reason], now: float) -> None:
+        offer = remaining.offer
+        if self.configuration != config_version(app):
+            self.configuration, self.declined = config_version(app), {}
         self._processed += 1
         self._unused += 1
         self._last_unused = now
@@ -409,6 +438,7 @@ class LaunchAttempt:
         agent_id = offer.agent_id.value
         if len(self._of_agent) < _MOST_AGENTS_KEPT or agent_id in self._of_agent:
             self._of_agent[agent_id] = tuple(reasons)
+            self.declined[agent_id] = DeclinedOffer(remaining, tuple(reasons))
         self._offers.pop(agent_id, None)
         self._offers[agent_id] = UnusedOffer(offer, tuple(reason.value for reason in reasons), now)
         if len(self._offers) > _MOST_OFFERS_KEPT:
@@ -424,7 +454,7 @@ class LaunchAttempt:
             processed=self._processed,
             unused=self._unused,
             last_unused_at=self._last_unused,
-            last_used_at=self._last_used,
+            last_used_at=self.last_used,
             reject_launch_attempt=_summary(self._declined, self._processed),
             reject_last_offers=_summary(last, len(self._of_agent)),
             last_unused_offers=tuple(self._offers.values()),
@@ -443,6 +473,14 @@ class LaunchAttempts:
         if found is None:
             found = self._attempts[app_id] = LaunchAttempt(since)
         return found
+
+    def last_used(self, app_id: str) -> float:
+        attempt = self._attempts.get(app_id)
+        return (attempt and attempt.last_used) or 0.0
+
+    def declined(self, app: RunSpec) -> list[DeclinedOffer]:
+        attempt = self._attempts.get(app.id)
+        return list(attempt.declined.values()) if attempt and attempt.configuration == config_version(app) else []
 
     def keep_only(self, waiting: Iterable[str]) -> None:
         """Forget the attempts of apps that do not wait any more."""

@@ -31,6 +31,7 @@ from mesosctl.marathon_model import (
 )
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
+from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.deployments import (
     Deployments,
     LockedError,
@@ -39,6 +40,7 @@ from mesosctl.runtime.marathon.core.deployments import (
     plan,
     reverted,
 )
+from mesosctl.runtime.marathon.core.diagnosis import Diagnoser, Diagnosis
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
     LastFailureChanged,
@@ -98,6 +100,8 @@ class Marathon:
         self._launcher = Launcher(options, clock, effects, self._instances, self._definition, self._random)
         self._health = HealthChecks(clock, effects, self._instances, self._unhealthy, self._queue.add)
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
+        crashes = Crashes(clock, self._instances)
+        self._diagnoser = Diagnoser(clock, self._instances, self._launcher, self._health, crashes, self._definition)
         self._lifecycle = InstanceLifecycle(
             options,
             clock,
@@ -106,6 +110,7 @@ class Marathon:
             self._launcher,
             self._health,
             self._readiness,
+            crashes,
             self._queue.run_soon,
         )
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped)
@@ -169,6 +174,14 @@ class Marathon:
 
     def readiness(self, app_id: str) -> tuple[ReadinessResult, ...]:
         return self._readiness.results(app_id)
+
+    def diagnosis(self, app: RunSpec) -> Diagnosis:
+        """The status of an app or a pod, and its cause."""
+        return self._diagnoser.of(app, deploying=bool(self.deploying(app.id)), connected=self._connected)
+
+    def diagnoses(self) -> list[Diagnosis]:
+        """Those of all apps and pods, sorted by id."""
+        return [self.diagnosis(self._specs[app_id]) for app_id in sorted(self._specs)]
 
     def queue(self) -> list[QueueItem]:
         return self._launcher.items()

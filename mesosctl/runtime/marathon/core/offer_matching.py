@@ -119,7 +119,7 @@ class Matcher:
             return self._match_reserved(app, remaining, now, reservation)
         reasons = set()
         pool = remaining.pool.copy()
-        roles = (UNRESERVED,) if app.resident else app.acceptedResourceRoles or self._roles
+        roles = self.roles(app)
         if not pool.any(roles):
             reasons.add(Reason.ROLE)
         if not self._in_region(app, remaining.agent) or not fits(app.constraints, remaining.agent, placed):
@@ -135,6 +135,10 @@ class Matcher:
         if reasons:
             return _ordered(reasons)
         return Match(remaining.agent, allocations, tuple(filter(None, volumes)), pool)
+
+    def roles(self, app: RunSpec) -> Collection[str]:
+        """The roles whose resources a new instance may take."""
+        return (UNRESERVED,) if app.resident else app.acceptedResourceRoles or self._roles
 
     def _match_reserved(
         self, app: RunSpec, remaining: RemainingOffer, now: float, reservation: Reservation
@@ -231,7 +235,14 @@ def agent_of(offer: Offer) -> TaskAgent:
         region=domain.region.name if domain else None,
         zone=domain.zone.name if domain else None,
         attributes=offer.attributes,
+        address=_address(offer),
     )
+
+
+def _address(offer: Offer) -> str | None:
+    """The IP address with which the agent has registered. Loopback is what a host without a proper name reports."""
+    ip = offer.url.address.ip if offer.url else None
+    return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
 
 
 def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: Sequence[TaskAgent]) -> bool:

@@ -79,6 +79,10 @@ class ResourcePool:
     def has(self, name: str) -> bool:
         return any(part.name == name for part in self._parts)
 
+    def total(self, name: str, roles: Collection[str]) -> float:
+        """How much of a scalar resource these roles may use."""
+        return sum(left for index in self._of(name, roles) if isinstance(left := self._parts[index].left, int)) / 1000
+
     def scalar(self, name: str, amount: float, roles: Collection[str]) -> tuple[Resource, ...] | None:
         """Take this amount, reserved resources first; None if there is less, in which case nothing is taken."""
         missing = thousandths(amount)

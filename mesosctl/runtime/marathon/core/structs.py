@@ -84,6 +84,8 @@ class TaskAgent(msgspec.Struct, frozen=True):
     region: str | None = None
     zone: str | None = None
     attributes: tuple[Attribute, ...] = ()
+    address: str | None = None
+    """Its IP address. Checks go there, because others may change what `host` resolves to."""
 
 
 class InstanceTask(msgspec.Struct, frozen=True):

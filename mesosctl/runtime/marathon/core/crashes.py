@@ -1,0 +1,117 @@
+"""The recent crashes of each instance, from which `diagnosis.py` tells a crash loop from a single failure.
+
+They are kept in memory: a new leader counts from zero.
+"""
+
+from __future__ import annotations
+
+import re
+from enum import StrEnum
+from typing import NamedTuple
+
+from mesosctl.marathon_model import RunSpec, config_version
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.structs import Condition, Instance, InstanceTask
+from mesosctl.runtime.protocol.tasks import TaskStatus
+
+STABLE_SECONDS = 600.0
+"""A crash after such a long run begins a new series."""
+_SETTLE_SECONDS = 10.0
+_MOST_CHARACTERS = 300
+_EXIT_STATUS = re.compile(r"exited with status (\d+)")
+"""A status update has no field for it. These are the words of the executors of Mesos, and of ours."""
+_Reason = TaskStatus.Reason
+_NOT_LAUNCHED = frozenset({_Reason.REASON_CONTAINER_LAUNCH_FAILED, _Reason.REASON_EXECUTOR_REGISTRATION_TIMEOUT})
+
+
+class CrashKind(StrEnum):
+    EXITED = "crash"
+    NOT_LAUNCHED = "launch"
+    UNHEALTHY = "health-check"
+
+
+class CrashSeries(NamedTuple):
+    """Crashes of one instance in a row. All but `crashes` and `first_at` describe the last one."""
+
+    crashes: int
+    first_at: float
+    """On the monotonic clock."""
+    at: float
+    """Seconds since the epoch."""
+    kind: CrashKind
+    message: str
+    exit_status: int | None
+    task_id: str
+    host: str
+    agent_id: str
+    lasted: float
+    """Seconds from the launch to the crash."""
+    configuration: str
+
+
+class Crashes:
+    def __init__(self, clock: Clock, instances: Instances) -> None:
+        self._clock = clock
+        self._instances = instances
+        self._series: dict[str, CrashSeries] = {}
+        """By the instance's id."""
+
+    def ended(self, instance: Instance) -> None:
+        """The instance's tasks have ended although they should run. The loss of an agent is not a crash."""
+        for task in sorted(instance.tasks, key=lambda task: task.condition is Condition.FINISHED):
+            if task.status and (kind := _kind(task, task.status)):
+                self.note(instance, kind, task.status.message or task.status.state.value, task)
+                return
+
+    def note(self, instance: Instance, kind: CrashKind, message: str, task: InstanceTask | None = None) -> None:
+        """Count a crash, unless the present tasks have been counted already."""
+        task = task or instance.task
+        last = self._series.get(instance.id)
+        if task is None or instance.agent is None or (last and any(last.task_id == t.id for t in instance.tasks)):
+            return
+        lasted, configuration = self._instances.age(task), config_version(instance.app)
+        if last and (lasted >= STABLE_SECONDS or last.configuration != configuration):
+            last = None
+        exited = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
+        self._series[instance.id] = CrashSeries(
+            crashes=last.crashes + 1 if last else 1,
+            first_at=last.first_at if last else self._clock.monotonic(),
+            at=self._clock.now(),
+            kind=kind,
+            message=" ".join(message[:_MOST_CHARACTERS].split()),
+            exit_status=int(exited[1]) if exited else None,
+            task_id=task.id,
+            host=instance.agent.host,
+            agent_id=instance.agent.id,
+            lasted=lasted,
+            configuration=configuration,
+        )
+
+    def forget(self, instance: Instance) -> None:
+        self._series.pop(instance.id, None)
+
+    def ongoing(self, instance: Instance, app: RunSpec, healthy: bool | None) -> CrashSeries | None:
+        """The crashes of an instance that has not recovered from them. `app`: what it runs, or will run next.
+
+        An instance in a crash loop runs most of the time. It has recovered once it has clearly outlived its last task.
+        """
+        series = self._series.get(instance.id)
+        if series is None or series.configuration != config_version(app):
+            return None
+        if instance.task is None or instance.task.started_at is None or series.task_id == instance.task.id:
+            return series
+        if series.crashes == 1 or series.kind is CrashKind.NOT_LAUNCHED:
+            return None
+        if series.kind is CrashKind.UNHEALTHY and healthy:
+            return None
+        settled = min(2 * series.lasted + _SETTLE_SECONDS, STABLE_SECONDS)
+        return series if self._instances.age(instance.task) < settled else None
+
+
+def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:
+    if task.condition is Condition.KILLED:
+        return CrashKind.UNHEALTHY if status.healthy is False else None
+    if task.condition is Condition.ERROR or status.reason in _NOT_LAUNCHED:
+        return CrashKind.NOT_LAUNCHED
+    return CrashKind.EXITED if task.condition in (Condition.FAILED, Condition.FINISHED) else None

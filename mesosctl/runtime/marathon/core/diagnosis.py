@@ -1,0 +1,250 @@
+"""The status of an app or a pod, and its cause. Computed here alone: commands, pages and metrics only show it.
+
+The structs are the JSON that clients read (docs/apps.md). Of several troubles the first of failing, waiting and
+unhealthy gives the status; the details of the others are there as well.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.marathon_model import Pod, RunSpec, config_version, version_text
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.crashes import Crashes, CrashKind
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.obstacles import ConstraintMatch, Obstacle, Shortage, obstacle
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+
+OFFER_SECONDS = 10.0
+"""An instance that has seen no offer for this long is waiting; before, it is merely starting."""
+
+
+class AppStatus(StrEnum):
+    RUNNING = "running"
+    STARTING = "starting"
+    DEPLOYING = "deploying"
+    SUSPENDED = "suspended"
+    FAILING = "failing"
+    WAITING = "waiting"
+    UNHEALTHY = "unhealthy"
+
+
+class InstanceCounts(msgspec.Struct, frozen=True):
+    """`running` and `healthy` count the present configuration only."""
+
+    desired: int
+    running: int
+    healthy: int | None
+    """None without health checks."""
+    old: int
+
+
+class FailingInstances(msgspec.Struct, frozen=True, rename="camel"):
+    instances: int
+    crashes: int
+    seconds: int
+    """Since the first of these crashes."""
+    next_start_seconds: int | None
+    """None if no instance waits for its backoff."""
+    exit_status: int | None
+    """This and the following describe the last crash."""
+    error: str
+    at: str
+    task_id: str
+    host: str
+    agent_id: str
+
+
+class WaitingInstances(msgspec.Struct, frozen=True, rename="camel"):
+    instances: int
+    seconds: int
+    agents: int = 0
+    """Agents whose last offer was declined."""
+    hosts: tuple[str, ...] = ()
+    """The agents that instances are bound to: by a volume, or by a task that is unreachable."""
+    constraints: tuple[ConstraintMatch, ...] = ()
+    shortages: tuple[Shortage, ...] = ()
+
+
+class UnhealthyInstances(msgspec.Struct, frozen=True, rename="camel"):
+    instances: int
+    hosts: tuple[str, ...]
+    error: str
+    """The last error of the check that fails for `task_id`."""
+    task_id: str
+
+
+class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
+    id: str
+    kind: str
+    """`app` or `pod`."""
+    status: AppStatus
+    instances: InstanceCounts
+    cause: str = ""
+    """For programs; empty unless the status is failing, waiting or unhealthy."""
+    message: str = ""
+    """The cause, for people."""
+    failing: FailingInstances | None = None
+    waiting: WaitingInstances | None = None
+    unhealthy: UnhealthyInstances | None = None
+
+
+class _Trouble(NamedTuple):
+    status: AppStatus
+    cause: str
+    message: str
+    details: FailingInstances | WaitingInstances | UnhealthyInstances
+
+
+class Diagnoser:
+    """`definition` gives what a waiting instance will run."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        instances: Instances,
+        launcher: Launcher,
+        health: HealthChecks,
+        crashes: Crashes,
+        definition: Callable[[Instance], RunSpec],
+    ) -> None:
+        self._clock = clock
+        self._instances = instances
+        self._launcher = launcher
+        self._health = health
+        self._crashes = crashes
+        self._definition = definition
+
+    def of(self, app: RunSpec, *, deploying: bool, connected: bool) -> Diagnosis:
+        active = [each for each in self._instances.of_app(app.id) if each.goal is Goal.RUNNING]
+        counts = self._counts(app, active)
+        failing, waiting = self._failing(active), self._waiting(app, active, counts, connected)
+        troubles = [failing, waiting, self._unhealthy(active)]
+        if failing and waiting and all(each.task is None for each in active):
+            troubles = [waiting, failing]  # the backoff is over, and nothing runs that could crash
+        diagnosis = Diagnosis(app.id, "pod" if isinstance(app, Pod) else "app", _calm(counts, deploying), counts)
+        for trouble in filter(None, reversed(troubles)):
+            details = {trouble.status.value: trouble.details}
+            diagnosis = msgspec.structs.replace(
+                diagnosis, status=trouble.status, cause=trouble.cause, message=trouble.message, **details
+            )
+        return diagnosis
+
+    def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
+        launched = [each for each in active if each.task]
+        present = [each for each in launched if config_version(each.app) == config_version(app)]
+        running = [each for each in present if each.condition is Condition.RUNNING]
+        healthy = sum(self._health.healthy(each) is True for each in running) if app.checked else None
+        return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(present))
+
+    def _failing(self, active: Sequence[Instance]) -> _Trouble | None:
+        loops, delay = [], 0.0
+        for instance in active:
+            app = instance.app if instance.task else self._definition(instance)
+            if series := self._crashes.ongoing(instance, app, self._health.healthy(instance)):
+                loops.append(series)
+                delay = max(delay, 0.0 if instance.task else self._launcher.delay(app))
+        if not loops:
+            return None
+        last, crashes = max(loops, key=lambda series: series.at), sum(series.crashes for series in loops)
+        seconds = round(self._clock.monotonic() - min(series.first_at for series in loops))
+        next_start = max(1, round(delay)) if delay else None
+        often = "once" if crashes == 1 else f"{crashes} times in {_duration(seconds)}"
+        message = {
+            CrashKind.EXITED: f"crashed {often}, {last.message}",
+            CrashKind.NOT_LAUNCHED: f"failed to launch {often}, last on {last.host}: {last.message}",
+            CrashKind.UNHEALTHY: f"killed as unhealthy {often}, last on {last.host}: {last.message}",
+        }[last.kind]
+        if last.exit_status is not None:
+            message = f"{'crashed' if last.exit_status else 'exited'} {often}, exit status {last.exit_status}"
+        if next_start:
+            message += f", next start in {_duration(next_start)}"
+        details = FailingInstances(
+            instances=len(loops),
+            crashes=crashes,
+            seconds=seconds,
+            next_start_seconds=next_start,
+            exit_status=last.exit_status,
+            error=last.message,
+            at=version_text(last.at),
+            task_id=last.task_id,
+            host=last.host,
+            agent_id=last.agent_id,
+        )
+        return _Trouble(AppStatus.FAILING, last.kind.value, message, details)
+
+    def _waiting(
+        self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
+    ) -> _Trouble | None:
+        queued = [each for each in active if each.task is None]
+        lost = [each for each in active if each.condition is Condition.UNREACHABLE]
+        declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
+        if idle is None or (connected and not declined and idle < OFFER_SECONDS):
+            queued = []
+        if not queued and not lost:
+            return None
+        bound = [each for each in (*queued, *lost) if each.reservation] or lost
+        hosts = tuple(sorted({each.agent.host for each in bound if each.agent}))
+        where, does, verb = _names(hosts), *(("does", "is") if len(hosts) == 1 else ("do", "are"))
+        if not connected:
+            blocked = Obstacle("no-master", "Marathon is not connected to a master")
+        elif bound and bound[0].reservation:
+            why = f"{does} not offer it" if bound[0].task is None else f"{verb} unreachable"
+            blocked = Obstacle("volume", f"its volume is on {where}, which {why}")
+        elif bound:
+            blocked = Obstacle("unreachable", f"it ran on {where}, which {verb} unreachable")
+        elif declined:
+            spec = self._definition(queued[0])
+            blocked = obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
+        else:
+            blocked = Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
+        message = blocked.message
+        if counts.old and blocked.cause in ("resources", "ports", "no-offers"):
+            message += "; the old instances hold the room"
+        details = WaitingInstances(
+            instances=len(queued) + len(lost),
+            seconds=max(0, round(self._clock.now() - min(each.since for each in (*queued, *lost)))),
+            agents=len(declined),
+            hosts=hosts,
+            constraints=blocked.constraints,
+            shortages=blocked.shortages,
+        )
+        return _Trouble(AppStatus.WAITING, blocked.cause, message, details)
+
+    def _unhealthy(self, active: Sequence[Instance]) -> _Trouble | None:
+        running = (each for each in active if each.condition is Condition.RUNNING)
+        sick = [each for each in running if self._health.healthy(each) is False]
+        if not sick:
+            return None
+        hosts = tuple(sorted({each.agent.host for each in sick if each.agent}))
+        error = self._health.last_error(sick[0])
+        message = f"the health check fails on {_names(hosts)}" + (f": {error}" if error else "")
+        details = UnhealthyInstances(len(sick), hosts, error, sick[0].task_id)
+        return _Trouble(AppStatus.UNHEALTHY, "health-check", message, details)
+
+
+def _calm(counts: InstanceCounts, deploying: bool) -> AppStatus:
+    """The status without a trouble."""
+    if deploying:
+        return AppStatus.DEPLOYING
+    if not counts.desired:
+        return AppStatus.SUSPENDED
+    ready = counts.running if counts.healthy is None else counts.healthy
+    return AppStatus.RUNNING if ready + counts.old >= counts.desired else AppStatus.STARTING
+
+
+def _names(hosts: Sequence[str]) -> str:
+    return ", ".join(hosts[:3]) + (f" and {len(hosts) - 3} more" if len(hosts) > 3 else "")
+
+
+def _duration(seconds: int) -> str:
+    for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
+        if seconds >= 2 * size:
+            return f"{seconds // size} {unit}"
+    return f"{max(seconds, 1)} s"

@@ -1,0 +1,98 @@
+"""Why an instance cannot be placed, from the last offer of each agent: the constraint, or the shortage."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.marathon_model import RunSpec, allows
+from mesosctl.runtime.marathon.core.offer_matching import Reason, RemainingOffer, demands, field_value
+from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
+from mesosctl.runtime.marathon.core.structs import TaskAgent
+
+_SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
+_UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
+_EXCLUDED = (
+    (Reason.MAINTENANCE, "maintenance", "the agents that it may run on are under maintenance"),
+    (Reason.ROLE, "role", "the agents offer nothing for its resource roles"),
+    (Reason.SCARCE, "gpus-reserved", "only agents with GPUs are left, which are kept for apps that need one"),
+)
+"""Reasons that rule out an agent whatever it has free, with their cause and its words."""
+
+
+class DeclinedOffer(NamedTuple):
+    offer: RemainingOffer
+    reasons: tuple[Reason, ...]
+
+
+class ConstraintMatch(msgspec.Struct, frozen=True):
+    constraint: tuple[str, ...]
+    agents: int
+    """How many of the agents that made an offer meet it."""
+
+
+class Shortage(msgspec.Struct, frozen=True, rename="camel"):
+    resource: str
+    needed: float
+    largest_offer: float
+
+
+class Obstacle(NamedTuple):
+    cause: str
+    message: str
+    constraints: tuple[ConstraintMatch, ...] = ()
+    shortages: tuple[Shortage, ...] = ()
+
+
+def obstacle(
+    app: RunSpec, declined: Sequence[DeclinedOffer], placed: Sequence[TaskAgent], roles: Collection[str]
+) -> Obstacle:
+    """What rules out the agents that come closest. `placed`: the agents of the app's other instances."""
+    matches = tuple(_matches(app, [each.offer.agent for each in declined], placed))
+    candidates = [each for each in declined if Reason.CONSTRAINT not in each.reasons]
+    if not candidates:
+        return Obstacle("constraint", _unmet(matches, len(declined)), matches)
+    for reason, cause, message in _EXCLUDED:
+        candidates = [each for each in candidates if reason not in each.reasons]
+        if not candidates:
+            return Obstacle(cause, message, matches)
+    shortages = tuple(_shortages(app, candidates, roles))
+    if not shortages:
+        fixed = ", ".join(str(port) for demand in demands(app) for port in demand.ports if port)
+        message = f"no agent offers its host ports ({fixed})" if fixed else "no agent has enough free ports"
+        return Obstacle("ports", message, matches)
+    lacking = [each for each in shortages if each.largest_offer < each.needed]
+    needs = " and ".join(f"{each.needed:.10g} {_UNITS[each.resource]}" for each in lacking or shortages)
+    largest = " and ".join(f"{each.largest_offer:.10g}" for each in lacking)
+    among = " that meets its constraints" if any(Reason.CONSTRAINT in each.reasons for each in declined) else ""
+    offered = f"the largest offer{among} has {largest}" if lacking else f"no single offer{among} has all that it needs"
+    return Obstacle("resources", f"needs {needs}; {offered}", matches, shortages)
+
+
+def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: Sequence[TaskAgent]) -> Iterator[ConstraintMatch]:
+    for constraint in app.constraints:
+        field = constraint.fieldName
+        taken = Counter(field_value(agent, field) for agent in placed)  # counted once, not for each agent
+        met = sum(allows(constraint, field_value(agent, field), taken) for agent in agents)
+        yield ConstraintMatch(tuple(filter(None, (field, constraint.operator, constraint.value))), met)
+
+
+def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
+    unmet = [each for each in matches if not each.agents] or [each for each in matches if each.agents < agents]
+    if not unmet:
+        return "the agents are in another region than the master; a constraint on @region allows that"
+    of = f"of {agents} agent{'s' * (agents != 1)}"
+    told = ", ".join(f"{':'.join(each.constraint)} matches {each.agents} {of}" for each in unmet)
+    return f"no agent meets all constraints: {told}" if len(unmet) > 1 else f"the constraint {told}"
+
+
+def _shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
+    for reason, name in _SCALARS.items():
+        if any(reason in each.reasons for each in declined):
+            needed = sum(getattr(demand, name) for demand in demands(app))
+            if reason is Reason.DISK:
+                needed += sum(volume.size for _, volume in persistent_volumes(app))
+            yield Shortage(name, round(needed, 3), max(each.offer.pool.total(name, roles) for each in declined))

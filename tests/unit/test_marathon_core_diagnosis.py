@@ -1,0 +1,212 @@
+"""The status that Marathon gives each app, and its cause."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import msgspec
+import pytest
+
+from mesosctl.model.app_diagnosis import AppDiagnosis, app_diagnosis
+from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS, Diagnosis
+from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.protocol.basics import URL, Address
+from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from tests.unit.marathon_core import World
+from tests.unit.test_marathon_residency import Site, database
+
+APP: dict[str, Any] = {"id": "a", "cmd": "x", "cpus": 1, "mem": 10, "backoffSeconds": 12, "backoffFactor": 1}
+CHECK = {"protocol": "HTTP", "gracePeriodSeconds": 0, "intervalSeconds": 5, "timeoutSeconds": 1}
+
+
+def diagnosis(world: World) -> Diagnosis:
+    (only,) = world.marathon.diagnoses()
+    return only
+
+
+def told(world: World) -> tuple[str, str, str]:
+    return diagnosis(world).status, diagnosis(world).cause, diagnosis(world).message
+
+
+def launch(world: World, **more: Any) -> str:
+    (task,) = world.offer(**more)
+    world.status(task.task_id.value)
+    return task.task_id.value
+
+
+def crash(world: World, task: str, message: str = "Command exited with status 3") -> None:
+    world.status(task, TaskState.TASK_FAILED, message=message)
+
+
+def crash_loop(times: int) -> World:
+    world = World()
+    world.put(APP)
+    for _ in range(times):
+        world.clock.advance(25)
+        crash(world, launch(world))
+    return world
+
+
+def test_an_app_without_trouble_has_no_cause() -> None:
+    world = World()
+    world.put(APP)
+    assert told(world) == ("deploying", "", "")
+    world.settle()
+    assert told(world) == ("running", "", "")
+    world.put({"id": "a", "instances": 0})
+    world.settle()
+    assert told(world) == ("suspended", "", "")
+
+
+def test_a_crash_loop_has_count_exit_status_and_next_start() -> None:
+    world = crash_loop(8)
+    assert told(world) == ("failing", "crash", "crashed 8 times in 2 min, exit status 3, next start in 12 s")
+    failing = msgspec.to_builtins(diagnosis(world))["failing"]
+    assert [failing[key] for key in ("crashes", "exitStatus", "nextStartSeconds", "host")] == [8, 3, 12, "a1"]
+
+
+def test_a_crash_loop_is_over_when_a_task_outlives_the_earlier_ones() -> None:
+    world = crash_loop(3)
+    world.clock.advance(12)
+    launch(world)
+    assert told(world)[:2] == ("failing", "crash")
+    world.clock.advance(11)
+    assert told(world) == ("running", "", "")
+
+
+def test_one_crash_is_over_with_the_restart_and_a_long_run_begins_a_new_count() -> None:
+    world = crash_loop(1)
+    world.clock.advance(12)
+    task = launch(world)
+    assert told(world) == ("running", "", "")
+    world.clock.advance(3600)
+    crash(world, task, "Command terminated with signal Killed")
+    assert told(world)[2] == "crashed once, Command terminated with signal Killed, next start in 12 s"
+
+
+def test_a_new_definition_does_not_inherit_crashes() -> None:
+    world = crash_loop(3)
+    world.put({"id": "a", "cmd": "fixed"}, force=True)
+    assert told(world) == ("deploying", "", "")
+
+
+def test_a_lost_agent_is_not_a_crash() -> None:
+    world = World()
+    world.put(APP)
+    world.status(launch(world), TaskState.TASK_GONE)
+    assert told(world) == ("starting", "", "")
+
+
+def test_a_launch_that_fails_or_hangs_names_the_agent() -> None:
+    world = World(Options(launch_timeout=60))
+    world.put(APP)
+    (task,) = world.offer()
+    reason = TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED
+    world.status(task.task_id.value, TaskState.TASK_FAILED, reason=reason, message="No such\nimage")
+    assert told(world) == ("failing", "launch", "failed to launch once, last on a1: No such image, next start in 12 s")
+    world.clock.advance(12)
+    (task,) = world.offer("a2")
+    world.status(task.task_id.value, TaskState.TASK_STARTING)
+    world.clock.advance(110)
+    assert told(world)[2] == "failed to launch 2 times in 2 min, last on a2: not running after 60 s"
+
+
+@pytest.mark.parametrize(
+    ("fields", "cause", "message"),
+    [
+        ({"constraints": [["rack", "LIKE", "c"]]}, "constraint", "the constraint rack:LIKE:c matches 0 of 2 agents"),
+        (
+            {"constraints": [["rack", "IS", "a"], ["hostname", "IS", "a2"]]},
+            "constraint",
+            "no agent meets all constraints: rack:IS:a matches 1 of 2 agents, hostname:IS:a2 matches 1 of 2 agents",
+        ),
+        ({"mem": 4096}, "resources", "needs 4096 MB of memory; the largest offer has 2048"),
+        (
+            {"mem": 2000, "constraints": [["rack", "IS", "a"]]},
+            "resources",
+            "needs 2000 MB of memory; the largest offer that meets its constraints has 1024",
+        ),
+        (
+            {"cpus": 4, "mem": 2000},
+            "resources",
+            "needs 4 CPUs and 2000 MB of memory; no single offer has all that it needs",
+        ),
+        ({"portDefinitions": [{"port": 80}], "requirePorts": True}, "ports", "no agent offers its host ports (80)"),
+    ],
+)
+def test_a_waiting_app_names_the_obstacle(fields: dict[str, Any], cause: str, message: str) -> None:
+    world = World()
+    world.put(APP | fields)
+    world.offer("a1", resources="cpus:4;mem:1024;ports:[31000-31009]", attributes={"rack": "a"})
+    world.offer("a2", resources="cpus:2;mem:2048;ports:[31000-31009]", attributes={"rack": "b"})
+    assert told(world) == ("waiting", cause, message)
+
+
+def test_old_instances_that_hold_the_room_are_named() -> None:
+    world = World()
+    world.put(APP)
+    launch(world)
+    world.put({"id": "a", "cmd": "new"})
+    world.offer(resources="cpus:0.5;mem:1024;ports:[31000-31009]")
+    assert told(world)[2] == "needs 1 CPUs; the largest offer has 0.5; the old instances hold the room"
+
+
+def test_offers_declined_for_a_former_definition_do_not_count() -> None:
+    world = World()
+    world.put(APP | {"mem": 100000})
+    world.offer()
+    world.put({"id": "a", "mem": 10}, force=True)
+    assert told(world) == ("deploying", "", "")
+
+
+def test_an_app_without_offers_or_master_waits() -> None:
+    world = World()
+    world.put(APP)
+    world.clock.advance(OFFER_SECONDS)
+    assert told(world)[:2] == ("waiting", "no-offers")
+    world.marathon.disconnected()
+    assert told(world)[:2] == ("waiting", "no-master")
+
+
+def test_an_instance_with_a_volume_names_its_agent() -> None:
+    site = Site()
+    site.put(database())
+    task = launch(site, host="a4")
+    site.status(task, TaskState.TASK_UNREACHABLE)
+    assert told(site) == ("waiting", "volume", "its volume is on a4, which is unreachable")
+    site.status(task, TaskState.TASK_KILLED)
+    site.offer("a1")
+    assert app_diagnosis(msgspec.to_builtins(diagnosis(site))) == AppDiagnosis(
+        id="/db",
+        status="waiting",
+        cause="volume",
+        message="its volume is on a4, which does not offer it",
+        desired=1,
+        hosts=("a4",),
+    )
+
+
+def test_an_unhealthy_app_has_the_last_error_also_after_it_was_killed() -> None:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK | {"maxConsecutiveFailures": 2}]})
+    task = launch(world)
+    world.clock.advance(5)
+    world.answer(503)
+    assert told(world) == ("unhealthy", "health-check", "the health check fails on a1: HTTP status 503")
+    world.clock.advance(5)
+    world.answer(503)
+    world.status(task, TaskState.TASK_KILLED)
+    assert told(world)[2] == "killed as unhealthy once, last on a1: HTTP status 503, next start in 12 s"
+
+
+@pytest.mark.parametrize(("ip", "asked"), [("10.0.0.7", "10.0.0.7"), ("127.0.1.1", "a1"), (None, "a1")])
+def test_checks_go_to_the_address_of_the_agent(ip: str | None, asked: str) -> None:
+    world = World()
+    ports = [{"port": 0, "name": "http"}]
+    world.put(APP | {"healthChecks": [CHECK], "portDefinitions": ports, "readinessChecks": [{"portName": "http"}]})
+    launch(world, url=URL(scheme="http", address=Address(hostname="a1", ip=ip, port=5051)))
+    world.clock.advance(5)
+    (health,) = world.effects.probes
+    world.answer(200)
+    (readiness,) = world.effects.probes
+    assert (health.host, readiness.host) == (asked, asked)
