@@ -90,7 +90,10 @@ class AnsibleInventory:
             endpoint: SshEndpoint | None = self._endpoints.of(host)
             while endpoint:
                 name, stored = known_name(endpoint.address, endpoint.port), trusted.stored(endpoint)
+                if endpoint.host_key_alias:
+                    name += f",{endpoint.host_key_alias.lower()}"
                 lines |= dict.fromkeys(f"{name} {key.text}\n" for key in stored.keys)
+                lines |= dict.fromkeys(f"@cert-authority {name} {key.text}\n" for key in stored.authorities)
                 lines |= dict.fromkeys(f"@revoked {name} {key.text}\n" for key in stored.revoked)
                 endpoint = endpoint.jump
         return "".join(lines)

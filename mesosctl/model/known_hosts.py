@@ -1,8 +1,8 @@
 """Reads host keys from a file in OpenSSH's known_hosts form (sshd(8), SSH_KNOWN_HOSTS FILE FORMAT).
 
 A line is `[marker] names type key [comment]`; names are a comma-separated list of names and patterns (`*`, `?`, `!`),
-or a hashed name `|1|salt|hash`; a port other than 22 is written `[name]:port`. Certificate authorities are left out:
-only plain keys are negotiated.
+or a hashed name `|1|salt|hash`; a port other than 22 is written `[name]:port`. The markers are `@revoked` and
+`@cert-authority`.
 """
 
 from __future__ import annotations
@@ -20,6 +20,8 @@ class HostKeyEntry:
     """`type base64`"""
     line: int
     revoked: bool
+    authority: bool = False
+    """The key signs host certificates, and is not itself a host's key."""
 
 
 class KnownHosts:
@@ -47,20 +49,32 @@ class KnownHosts:
         return tuple(key for key in found if key not in self._revoked)
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
-        """The lines for a name or address at a port, revoked keys included."""
-        known = known_name(name, port)
+        """The lines with host keys for a name or address at a port, revoked keys included."""
+        return [entry for entry in self._naming(known_name(name, port)) if not entry.authority]
+
+    def authorities(self, name: str, port: int) -> list[HostKeyEntry]:
+        """The authorities for a name or address. As in OpenSSH, one without a port counts for every port."""
+        names = dict.fromkeys([known_name(name, port), name.lower()])
+        return [entry for known in names for entry in self._naming(known) if entry.authority]
+
+    @property
+    def revoked(self) -> frozenset[str]:
+        """The keys that are marked `@revoked`, for any name."""
+        return frozenset(self._revoked)
+
+    def _naming(self, known: str) -> list[HostKeyEntry]:
         found = list(self._plain.get(known, ()))
         found += [entry for salt, digest, entry in self._hashed if _hash(salt, known) == digest]
         found += [entry for patterns, entry in self._patterns if matches(known, patterns)]
         return found
 
     def _line(self, fields: list[str], number: int) -> None:
-        revoked = bool(fields) and fields[0] == "@revoked"
-        if revoked:
+        revoked, authority = (fields[:1] == [marker] for marker in ("@revoked", "@cert-authority"))
+        if revoked or authority:
             fields = fields[1:]
         if len(fields) < 3 or fields[0].startswith(("#", "@")):
             return
-        names, entry = fields[0].lower(), HostKeyEntry(f"{fields[1]} {fields[2]}", number, revoked)
+        names, entry = fields[0].lower(), HostKeyEntry(f"{fields[1]} {fields[2]}", number, revoked, authority)
         if revoked:
             self._revoked.add(entry.key)
         if names.startswith("|1|"):

@@ -1,7 +1,8 @@
 """The target of a connection: the host's SSH settings, completed by the operator's OpenSSH client configuration.
 
 ssh_config(5) applies to settings that the inventory leaves at their defaults: HostName, User, Port, IdentityFile,
-CertificateFile, IdentityAgent, ProxyJump, ProxyCommand. Every connection of every command begins here.
+CertificateFile, IdentityAgent, ProxyJump, ProxyCommand, HostKeyAlias and the known_hosts files. Every connection of
+every command begins here.
 """
 
 from __future__ import annotations
@@ -48,6 +49,10 @@ class SshEndpoint:
     """Certificates of the user, for any key that they match."""
     agent: Path | None = None
     """The SSH agent's socket; None: the one that SSH_AUTH_SOCK names."""
+    host_key_alias: str | None = None
+    """The server's name in the user's known_hosts files and in its certificate, if that is not `address`."""
+    known_hosts: tuple[Path, ...] = ()
+    """Files that the OpenSSH configuration names."""
 
 
 class Endpoints:
@@ -137,6 +142,8 @@ class Endpoints:
             proxy_command=None if jump or direct else found.proxy_command,
             certificates=found.certificate_files,
             agent=found.identity_agent,
+            host_key_alias=found.host_key_alias,
+            known_hosts=found.known_hosts_files,
         )
 
     def _settings(self, address: str, ssh: Ssh, host: str) -> Settings:

@@ -82,7 +82,7 @@ def listed(cluster: Cluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
         endpoint: SshEndpoint | None = endpoints.of(host)
         while endpoint is not None:
             stored = trusted.stored(endpoint)
-            state = State.KNOWN if stored.keys else State.UNKNOWN
+            state = State.KNOWN if stored.keys or stored.authorities else State.UNKNOWN
             found.setdefault((endpoint.address, endpoint.port), _finding(endpoint, host, state, stored))
             endpoint = endpoint.jump
     return list(found.values())
@@ -138,7 +138,7 @@ def _finding(
         names=tuple(dict.fromkeys(names)),
         state=state,
         key=key,
-        stored=(*stored.keys, *stored.revoked),
+        stored=(*stored.keys, *stored.authorities, *stored.revoked),
     )
 
 

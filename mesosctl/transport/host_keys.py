@@ -1,19 +1,21 @@
 """Host keys, and their verification: known, unknown or changed, for hosts and for bastions.
 
 There are three sources, and the first that knows the server decides: the cluster's own keys (pinned in the inventory,
-or stored by `hosts trust`), the user's ~/.ssh/known_hosts, and the system's. A key marked @revoked in any of them is
-refused.
+or stored by `hosts trust`), the user's known_hosts files, and the system's. A key marked @revoked in any of them is
+refused. A server without a stored key may present a certificate of a @cert-authority.
 """
 
 from __future__ import annotations
 
 import base64
+import functools
 import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.model.known_hosts import KnownHosts
+from mesosctl.model import Ssh
+from mesosctl.model.known_hosts import HostKeyEntry, KnownHosts
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import SshEndpoint
 
@@ -26,6 +28,8 @@ class HostKey:
     blob: bytes
     source: str
     """The key's source, for messages: `/root/.ssh/known_hosts line 3`."""
+    certificate: bytes = b""
+    """The certificate in which a server presented the key."""
 
     @property
     def fingerprint(self) -> str:
@@ -65,27 +69,42 @@ class Stored:
 
     keys: Sequence[HostKey]
     revoked: Sequence[HostKey]
+    authorities: Sequence[HostKey] = ()
+    """Keys that may sign its certificate; none if it has stored keys."""
 
 
 class TrustedKeys:
     """The stored keys of a run. Each file is read once; shared by all threads."""
 
     def __init__(self, cluster_file: Path) -> None:
-        self._cluster = _read(cluster_file)
-        self._others = [_read(Path("~/.ssh/known_hosts").expanduser()), _read(SYSTEM)]
+        self._read = functools.cache(_read)
+        self._cluster = self._read(cluster_file)
+        self._defaults = (Path("~/.ssh/known_hosts").expanduser(), SYSTEM)
 
     def stored(self, endpoint: SshEndpoint) -> Stored:
-        """The keys of the first source that knows the endpoint's address and port."""
-        keys, revoked = _keys(self._cluster, endpoint)
+        """The keys of the first source that knows the endpoint's address and port, or its HostKeyAlias."""
+        place = (endpoint.address, endpoint.port)
+        keys, revoked = _keys(self._cluster, *place)
         pinned = [key for text in endpoint.host_keys if (key := parse_key(text, INVENTORY)) is not None]
         # The loader also fills in what `hosts trust` has stored; then the file is what messages should name.
         lines = {key.blob: key for key in keys}
         keys = [lines.get(key.blob, key) for key in pinned] or keys
-        for table in self._others:
-            found, refused = _keys(table, endpoint)
-            keys = keys or found
-            revoked += refused
-        return Stored(keys, revoked)
+        tables = [self._read(path) for path in dict.fromkeys([*endpoint.known_hosts, *self._defaults])]
+        places = [(endpoint.host_key_alias, Ssh().port), place] if endpoint.host_key_alias else [place]
+        for name, port in places:
+            for table in tables:
+                trusted, refused = _keys(table, name, port)
+                keys = keys or trusted
+                revoked += refused
+        if keys:
+            return Stored(keys, revoked)
+        readable = [table for table in (self._cluster, *tables) if table]
+        authorities = [key for table in readable for key in _parsed(table, table.authorities(*places[0]))]
+        if authorities:  # their keys may be revoked under a name without the port
+            revoked += [
+                key for table in readable for text in table.revoked if (key := parse_key(text, str(table.path)))
+            ]
+        return Stored(keys, revoked, authorities)
 
 
 def _read(path: Path) -> KnownHosts | None:
@@ -95,17 +114,17 @@ def _read(path: Path) -> KnownHosts | None:
         return None  # an unreadable file verifies no key
 
 
-def _keys(table: KnownHosts | None, endpoint: SshEndpoint) -> tuple[list[HostKey], list[HostKey]]:
-    """The trusted and the revoked keys of an endpoint in a known_hosts file."""
-    trusted: list[HostKey] = []
-    revoked: list[HostKey] = []
+def _keys(table: KnownHosts | None, name: str, port: int) -> tuple[list[HostKey], list[HostKey]]:
+    """The trusted and the revoked keys of a server in a known_hosts file."""
     if table is None:
-        return trusted, revoked
-    for entry in table.entries(endpoint.address, endpoint.port):
-        key = parse_key(entry.key, f"{table.path} line {entry.line}")
-        if key is not None:
-            (revoked if entry.revoked else trusted).append(key)
-    return trusted, revoked
+        return [], []
+    entries = table.entries(name, port)
+    trusted, revoked = ([entry for entry in entries if entry.revoked is marked] for marked in (False, True))
+    return _parsed(table, trusted), _parsed(table, revoked)
+
+
+def _parsed(table: KnownHosts, entries: Sequence[HostKeyEntry]) -> list[HostKey]:
+    return [key for entry in entries if (key := parse_key(entry.key, f"{table.path} line {entry.line}"))]
 
 
 def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
@@ -136,9 +155,25 @@ def judge(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> None:
                 else f"then: mesosctl hosts trust --replace {endpoint.name}"
             ),
         )
+    uncertified = ""
+    if stored.authorities:
+        if not (flaw := _certificate_flaw(endpoint, stored, key)):
+            return
+        uncertified = f"; {stored.authorities[0].source} names an authority for it, but {flaw}"
     raise TransportError(
         "host-key-unknown",
-        f"the host key of {where} is not known: {key.type} {key.fingerprint}",
+        f"the host key of {where} is not known: {key.type} {key.fingerprint}{uncertified}",
         host=endpoint.host,
         fix="compare the fingerprint with the host's own, and store it with: mesosctl hosts trust",
     )
+
+
+def _certificate_flaw(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> str:
+    """Why no authority vouches for the server's key, or ""."""
+    from mesosctl.transport.host_certificates import flaw
+
+    if not key.certificate:
+        return "it presents no certificate"
+    authorities, revoked = ({each.blob for each in keys} for keys in (stored.authorities, stored.revoked))
+    reason = flaw(key.certificate, endpoint.host_key_alias or endpoint.address, authorities, revoked)
+    return reason and f"its certificate {reason}"

@@ -30,6 +30,7 @@ from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
 from mesosctl.transport import TransportError
+from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
 from mesosctl.transport.session import SshProtocol
@@ -66,6 +67,10 @@ class SharedAgent(AgentSSH):
         except BaseException:
             connection.close()
             raise
+        for key in self.get_keys():
+            if key.name.endswith(CERTIFICATE):
+                # Otherwise Paramiko sends the plain RSA key in place of the certificate.
+                key.inner_key = None  # type: ignore[attr-defined]
 
     def close(self) -> None:
         self._close()  # type: ignore[attr-defined]

@@ -16,10 +16,11 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
 
-from paramiko import Channel, ChannelException, Message, SSHException, Transport
+from paramiko import Channel, ChannelException, Message, SSHException
 from paramiko.common import cMSG_CHANNEL_CLOSE, cMSG_CHANNEL_REQUEST, cMSG_GLOBAL_REQUEST
 from paramiko.packet import Packetizer
 
+from mesosctl.transport.algorithms import NegotiatingTransport
 from mesosctl.transport.sockets import STALL, BufferedSocket, Stream
 
 logging.getLogger("paramiko").addHandler(logging.NullHandler())
@@ -62,7 +63,7 @@ class Outlet:
         return getattr(self._protocol, name)
 
 
-class SshProtocol(Transport):
+class SshProtocol(NegotiatingTransport):
     """A Paramiko transport over a `BufferedSocket`."""
 
     def __init__(self, stream: Stream, patience: float, key_types: list[str]) -> None:

@@ -40,7 +40,7 @@ from mesosctl.transport.session import (
     SshProtocol,
 )
 from mesosctl.transport.sockets import BufferedSocket, Carried, Connector, Stream
-from mesosctl.transport.ssh_errors import explain, login_refused
+from mesosctl.transport.ssh_errors import explain, no_program
 from mesosctl.transport.sudo import Greeting, Root, put_script
 
 Judge = Callable[[SshEndpoint, Stored, HostKey], None]
@@ -126,6 +126,7 @@ class SshTransport:
 
         def start(stream: Stream, disabled_algorithms: object = None) -> SshProtocol:
             protocol = SshProtocol(stream, endpoint.timeout, [key.type for key in stored.keys])
+            protocol.certificates_first = bool(stored.authorities)
             with self._lock:
                 self._wires.add(protocol.wire)
             if self.interrupted:
@@ -220,7 +221,8 @@ class Verify(MissingHostKeyPolicy):
         self._check = check
 
     def missing_host_key(self, client: SSHClient, hostname: str, key: PKey) -> None:
-        self._check(HostKey(key.get_name(), key.asbytes(), "the server"))
+        certificate = key.public_blob.key_blob if key.public_blob else b""
+        self._check(HostKey(key.get_name(), key.asbytes(), "the server", certificate))
 
 
 class SshConnection:
@@ -243,7 +245,7 @@ class SshConnection:
             status = session.finish()
             lines.end()
             if not greeting.over:
-                raise login_refused(self._host, greeting.words, session.errors)
+                raise no_program(self._host, greeting.words, session.errors)
             if status == -1:
                 raise TransportError(
                     "shell",

@@ -18,6 +18,7 @@ import subprocess
 import threading
 from collections.abc import Iterable, Iterator, Mapping
 from concurrent.futures import Future
+from contextlib import suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -33,7 +34,11 @@ SECONDS = 60.0
 
 LISTS = frozenset({"identityfile", "certificatefile"})
 """Settings in which each line adds a value. For all others the first line counts."""
-SINGLE = frozenset({"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass"})
+KNOWN_HOSTS = ("userknownhostsfile", "globalknownhostsfile")
+"""Settings whose one line lists several files."""
+SINGLE = frozenset(
+    {"hostname", "user", "port", "identityagent", "proxyjump", "proxycommand", "proxyusefdpass", "hostkeyalias"}
+).union(KNOWN_HOSTS)
 CRITERIA = frozenset({"host", "originalhost", "user", "localuser"})
 """Conditions of `Match` that are decided here, besides `all`."""
 
@@ -54,6 +59,8 @@ class Settings:
     """The agent's socket, or NO_AGENT; None: the one that SSH_AUTH_SOCK names."""
     proxy_jump: str | None = None
     proxy_command: str | None = None
+    host_key_alias: str | None = None
+    known_hosts_files: tuple[Path, ...] = ()
 
 
 class Unreadable(Exception):
@@ -182,13 +189,17 @@ class SshConfiguration:
         hostname, user = found["hostname"][0], found["user"][0] if "user" in found else None
         number = port or int(found.get("port", ["0"])[0]) or None
         tokens = {"h": hostname, "n": name, "p": str(number or Ssh().port), "r": user or Ssh().user}
-        local = {"d": me.pw_dir, "u": me.pw_name, "i": str(me.pw_uid), "k": name}
+        local = {"d": me.pw_dir, "u": me.pw_name, "i": str(me.pw_uid), "k": first("hostkeyalias") or name}
         local |= {"L": socket.gethostname().partition(".")[0], "l": socket.gethostname()}
 
         def paths(values: Iterable[str]) -> tuple[Path, ...]:
             texts = [_environment(value) for value in values if value.lower() != "none"]
             return tuple(dict.fromkeys(Path(_expand(text, tokens | local)).expanduser() for text in texts if text))
 
+        known_hosts: list[Path] = []
+        for value in (word for keyword in KNOWN_HOSTS for word in _words(first(keyword) or "")):
+            with suppress(Unreadable):  # a token such as %C; the other sources of host keys remain
+                known_hosts += paths([value])
         command, jump = first("proxycommand"), first("proxyjump")
         if command and first("proxyusefdpass") == "yes":
             raise Unreadable("ProxyUseFdpass is not supported: use a ProxyCommand that carries the connection itself")
@@ -202,6 +213,8 @@ class SshConfiguration:
             identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(paths([agent])), NO_AGENT),
             proxy_jump=jump and _expand(jump, tokens),
             proxy_command=command and _expand(command, tokens),
+            host_key_alias=first("hostkeyalias"),
+            known_hosts_files=tuple(known_hosts),
         )
 
     def _written(self, keyword: str) -> list[str]:
@@ -242,6 +255,8 @@ class SshConfiguration:
         found: dict[str, list[str]] = {}
         keys = self._written("identityfile")  # it lists its default keys if the configuration names none
         for keyword, _, value in (line.partition(" ") for line in done.stdout.splitlines()):
+            if keyword in KNOWN_HOSTS and not self._written(keyword):
+                continue
             if keyword in SINGLE | LISTS and (keyword != "identityfile" or value in keys):
                 found.setdefault(keyword, []).append(value)
         if not user and found["user"] == [_me().pw_name] and found["user"][0] not in self._written("user"):
@@ -283,6 +298,8 @@ class SshConfiguration:
                         self._read(name, conditions, depth + 1)
                 elif keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
                     self._leave(where, "CanonicalizeHostname")
+                elif keyword in KNOWN_HOSTS:
+                    self.lines.append(Line(conditions, keyword, value))
                 elif keyword in SINGLE | LISTS:
                     if len(words) > 1:
                         raise Unreadable(f"{keyword} has more than one value")

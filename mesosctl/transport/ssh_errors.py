@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 
 from paramiko import AuthenticationException, ChannelException
-from paramiko.ssh_exception import IncompatiblePeer
 
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
+from mesosctl.transport.algorithms import CERTIFICATE, Mismatch, NoCommonAlgorithm
 from mesosctl.transport.endpoint import SshEndpoint
 
 USER = r"[\"'`]?([a-z_][\w.-]*)[\"'`]?"
@@ -49,6 +49,19 @@ def login_refused(host: Host, *said: str) -> TransportError:
         host=host.name,
         fix="set ssh.user to a user with a login shell (with ssh.sudo: true unless that is root); a forced command in "
         f"authorized_keys or sshd_config, or a shell such as nologin, denies {user}",
+    )
+
+
+def no_program(host: Host, *said: str) -> TransportError:
+    """Why the `sh` that runs a program did not start. With sudo, root's shell has already answered by then."""
+    if not host.ssh.sudo:
+        return login_refused(host, *said)
+    words = _one_line(" ".join(said))
+    return TransportError(
+        "sudo-refused",
+        "sudo starts a shell as root, but that shell cannot start programs" + (f": {words}" if words else ""),
+        host=host.name,
+        fix=f"if sudoers has noexec, add `Defaults:{host.ssh.user} !noexec`, and remove NOEXEC: from the user's rule",
     )
 
 
@@ -98,16 +111,9 @@ def explain(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> Transpo
             f"accepted the connection, but sent nothing for {endpoint.timeout:g} s",
             "is it an SSH server, and is the host overloaded? ssh.connect_timeout sets the limit",
         )
-    if isinstance(error, IncompatiblePeer):
-        if "host key" in text:
-            return cause(
-                "host-key-unsupported",
-                "offers only host keys that are no longer accepted (SHA-1 signatures: ssh-rsa, ssh-dss)",
-                "give it an ed25519 host key (ssh-keygen -A on the host), or upgrade its sshd",
-            )
-        return cause(
-            "host-key-unsupported", f"has no algorithm in common with this machine ({text})", "upgrade its sshd"
-        )
+    if isinstance(error, NoCommonAlgorithm):
+        lists = "; ".join(map(_both_offers, error.mismatches))
+        return cause("host-key-unsupported", f"has no algorithm in common with mesosctl. {lists}", _lines(error))
     if isinstance(error, AuthenticationException):
         return cause(
             "authentication",
@@ -121,6 +127,21 @@ def explain(error: Exception, endpoint: SshEndpoint, *, silent: bool) -> Transpo
             "is it an SSH server? sshd also does so while too many logins are pending (MaxStartups)",
         )
     return cause("connection-lost", f"ended the connection during login ({text})", "look at sshd's log on the host")
+
+
+def _both_offers(mismatch: Mismatch) -> str:
+    client = ", ".join(name for name in mismatch.client if not name.endswith(CERTIFICATE))
+    outdated = " (SHA-1 signatures, no longer accepted)" if set(mismatch.server) <= {"ssh-rsa", "ssh-dss"} else ""
+    return f"{mismatch.keyword}: the host offers {', '.join(mismatch.server)}{outdated}, mesosctl offers {client}"
+
+
+def _lines(error: NoCommonAlgorithm) -> str:
+    """Whole lines, because sshd reads only the first line of each directive."""
+    lines = [f"`{each.keyword} {','.join([*each.server, each.advised])}`" for each in error.mismatches]
+    keys = any(each.keyword == "HostKeyAlgorithms" for each in error.mismatches)
+    return (
+        "create the missing host keys (ssh-keygen -A), " if keys else ""
+    ) + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"
 
 
 def _forwarding(error: ChannelException, endpoint: SshEndpoint) -> TransportError:

@@ -33,7 +33,7 @@ class Sshd:
         self.port = free_port()
         self.key = make_key(folder / "host_key", kind=host_key)
         (folder / "authorized").write_text("".join(key.with_name(key.name + ".pub").read_text() for key in authorized))
-        self._options = options
+        self.options = options
         self._process: subprocess.Popen[bytes] | None = None
         self._stopping = threading.Lock()
         self.start()
@@ -43,7 +43,7 @@ class Sshd:
         # Of several values for an option sshd takes the first. With this level bash leaves ~/.bashrc alone: what a
         # developer has there may take long, or leave locks behind when the session is killed.
         config.write_text(
-            f"{self._options}\nListenAddress 127.0.0.1:{self.port}\nHostKey {self.key}\nPidFile none\n"
+            f"{self.options}\nListenAddress 127.0.0.1:{self.port}\nHostKey {self.key}\nPidFile none\n"
             f"UsePAM no\nUseDNS no\nStrictModes no\nPermitRootLogin yes\nAuthorizedKeysFile none\n"
             f"AuthorizedKeysCommand /bin/cat {self.folder}/authorized\nAuthorizedKeysCommandUser root\n"
             f"MaxStartups 500:30:1000\nKbdInteractiveAuthentication no\nSetEnv SHLVL=2\n"

@@ -1,0 +1,40 @@
+"""Verifies a host certificate (PROTOCOL.certkeys of OpenSSH) against the `@cert-authority` lines of known_hosts."""
+
+from __future__ import annotations
+
+import base64
+import time
+from collections.abc import Collection
+
+from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives import serialization
+from paramiko import Message
+
+from mesosctl.model.known_hosts import matches
+
+
+def flaw(blob: bytes, name: str, authorities: Collection[bytes], revoked: Collection[bytes]) -> str:
+    """Why a certificate does not vouch for the server of that name, or "" if it does."""
+    try:
+        certificate = serialization.load_ssh_public_identity(Message(blob).get_binary() + b" " + base64.b64encode(blob))
+        if not isinstance(certificate, serialization.SSHCertificate):
+            return "is a plain key"
+        certificate.verify_cert_signature()
+        signer_text = serialization.ssh.serialize_ssh_public_key(certificate.signature_key())
+    except (ValueError, InvalidSignature, UnsupportedAlgorithm):
+        return "has no valid signature"
+    signer = base64.b64decode(signer_text.split()[1])
+    signature = Message(blob.rpartition(signer)[2]).get_binary()
+    principals = [principal.decode(errors="replace").lower() for principal in certificate.valid_principals]
+    now = time.time()
+    flaws = (
+        (signer in revoked, "is signed by a revoked authority"),
+        (signer not in authorities, "is signed by another authority"),
+        (Message(signature).get_binary() == b"ssh-rsa", "is signed with SHA-1, which is no longer accepted"),
+        (certificate.type is not serialization.SSHCertificateType.HOST, "is a user's certificate"),
+        (bool(certificate.critical_options), "has critical options"),
+        (now < certificate.valid_after, "is not valid yet"),
+        (now >= certificate.valid_before, "has expired"),
+        (bool(principals) and not matches(name.lower(), principals), f"is for {', '.join(principals)}, not {name}"),
+    )
+    return next((text for present, text in flaws if present), "")
