@@ -193,3 +193,74 @@ def test_a_gone_agent(info: dict[str, Any], told: str, unreachable: bool) -> Non
     assert cluster.messages(agent_protocol.Refused, "a2")
     cluster.master.commit(draining(cluster).mark_gone(AGENT))
     assert AGENT in Cluster(cluster.registry).master.state.gone
+
+
+def drained_cluster() -> Cluster:
+    cluster = Cluster()
+    cluster.register()
+    drain(cluster)
+    assert state(cluster) is DrainState.DRAINED
+    return cluster
+
+
+def return_as_new_agent(cluster: Cluster, stream: str = "a2", port: int = 5051) -> str:
+    """Register an agent without an id, as after a reboot with less memory. Returns its id."""
+    cluster.register(stream, resources="cpus:2;mem:1000", port=port)
+    (registered,) = cluster.messages(agent_protocol.Registered, stream)
+    assert registered.agent_id.value != AGENT
+    return str(registered.agent_id.value)
+
+
+def is_offered(cluster: Cluster, stream: str = "a2") -> bool:
+    if FRAMEWORK not in cluster.master.state.frameworks:
+        cluster.subscribe()
+    cluster.pass_with_pongs(3, stream)
+    return bool(cluster.take("s1", "OFFERS"))
+
+
+@pytest.mark.parametrize("fails_over", [False, True])
+@pytest.mark.parametrize("days_away", [0, 0.01, 20])
+def test_a_drain_holds_when_the_host_returns_as_a_new_agent(days_away: float, fails_over: bool) -> None:
+    cluster = drained_cluster()
+    if fails_over:
+        cluster = Cluster(cluster.registry)
+    cluster.clock.advance(days_away * 86400)
+    successor = return_as_new_agent(cluster)
+    assert not is_offered(cluster)
+    assert [key for key in cluster.registry if key.startswith("restrictions/")] == [f"restrictions/{successor}"]
+
+    cluster = Cluster(cluster.registry)
+    cluster.register("a2", successor, resources="cpus:2;mem:1000")
+    assert not is_offered(cluster)
+    cluster.master.commit(draining(cluster).reactivate(successor))
+    assert is_offered(cluster)
+    cluster.register("a3", resources="cpus:2;mem:900")
+    assert is_offered(cluster, "a3")
+
+
+@pytest.mark.parametrize("writes", [0, 1, 2])
+def test_a_drain_holds_if_the_master_fails_while_it_admits_the_new_agent(writes: int) -> None:
+    cluster = Cluster(drained_cluster().registry)
+    cluster.holds_writes = True
+    cluster.register("a2", resources="cpus:2;mem:1000")
+    for _ in range(writes):
+        cluster.write()
+    cluster = Cluster(cluster.registry)
+    successor = return_as_new_agent(cluster)
+    assert not is_offered(cluster)
+    cluster.master.commit(draining(cluster).reactivate(successor))
+    cluster.register("a3", resources="cpus:2;mem:900")
+    assert is_offered(cluster, "a3")
+
+
+def test_another_agent_on_the_host_inherits_no_drain() -> None:
+    cluster = drained_cluster()
+    return_as_new_agent(cluster, port=5052)
+    assert is_offered(cluster)
+
+
+def test_the_successor_of_a_gone_agent_inherits_no_drain() -> None:
+    cluster = drained_cluster()
+    cluster.master.commit(draining(cluster).mark_gone(AGENT))
+    return_as_new_agent(cluster)
+    assert is_offered(cluster)

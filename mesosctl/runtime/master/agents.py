@@ -103,7 +103,7 @@ class Agents:
         if agent_id in self._departing:
             self._state.emit(CloseAgent(stream))  # it will try again, after its removal
             return
-        before = self._known(agent_id)
+        before = self.known(agent_id)
         if before and message.order < before.order:
             self._state.emit(CloseAgent(stream))  # this is late: the agent has registered again since
             return
@@ -126,13 +126,16 @@ class Agents:
             return
         self._arriving.add(stream)
         self._returning.add(agent.id)
+        if not agent_id:
+            for prepare in self._state.arriving:
+                prepare(agent)
         self._records.hold(agent, None, partial(self._admit, stream, agent, message))
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         self._returning.discard(agent.id)
         is_open = stream in self._arriving
         self._arriving.discard(stream)
-        before = self._known(agent.id)
+        before = self.known(agent.id)
         is_late = before is not None and agent.order < before.order
         if is_late or self._is_unwanted(agent):
             if is_open:
@@ -176,8 +179,8 @@ class Agents:
         """Check whether an operator or a timeout excluded the agent while the registry was written."""
         return agent.id in self._state.gone or agent.id in self._departing or agent.machine in self._state.down
 
-    def _known(self, agent_id: str) -> RegisteredAgent | None:
-        """Find an agent that was registered before."""
+    def known(self, agent_id: str) -> RegisteredAgent | None:
+        """Find an agent that is registered, unreachable, or expected back after a failover."""
         unreachable = self._state.unreachable.get(agent_id)
         return (
             self._state.agents.get(agent_id)

@@ -2,6 +2,9 @@
 
 A deactivated agent is not offered. The tasks of a draining agent are also killed. Once the frameworks have acknowledged
 that, the agent is drained, and marked gone if that was asked for. A gone agent never comes back.
+
+Operators drain a host in order to reboot it, and it may return as a new agent, for example with less memory. That agent
+inherits the restriction of its predecessor.
 """
 
 from __future__ import annotations
@@ -44,6 +47,9 @@ class Draining:
         self._restrictions: dict[str, Restriction] = {}
         self._settling: set[str] = set()
         """Agents whose draining is finished and being written to the registry."""
+        self._predecessors: dict[str, list[str]] = {}
+        """For agents that are being admitted: those whose restriction they have inherited."""
+        state.arriving.append(self._inherit)
         state.admitted.append(self._admitted)
 
     def recover(self) -> None:
@@ -70,8 +76,12 @@ class Draining:
         if restriction.drain and restriction.drain.state is DrainState.DRAINING:
             raise Refusal(400, "Agent is still in the DRAINING state")
 
+        known = self._agents.known(agent_id)
+        lifted = dict.fromkeys([*(self._restricted_at(known) if known else ()), agent_id])
+
         def take_effect() -> None:
-            self._restrictions.pop(agent_id, None)
+            for each in lifted:
+                self._restrictions.pop(each, None)
             agent = self._state.agents.get(agent_id)
             if agent is None:
                 return
@@ -80,19 +90,22 @@ class Draining:
                 self._state.allocator.activate_agent(agent_id)
                 self._offers.allocate_soon(agent_id)
 
-        return RegistryChange((Record(RESTRICTIONS, agent_id, None),), take_effect)
+        return RegistryChange(tuple(Record(RESTRICTIONS, each, None) for each in lifted), take_effect)
 
     def mark_gone(self, agent_id: str) -> RegistryChange:
         """MARK_AGENT_GONE. Changes nothing if the agent is gone already. Raises Refusal (404)."""
         if agent_id in self._state.gone:
             return RegistryChange((), lambda: None)
-        if not self._known(agent_id):
+        if not self._agents.known(agent_id):
             raise Refusal(404, f"Agent '{agent_id}' not found")
         return self._gone(agent_id)
 
     def forget(self, agent_id: str) -> None:
         """Forget a gone agent."""
         self._state.registrar.put(GONE, agent_id, None, lambda: self._state.gone.pop(agent_id, None))
+
+    def is_restricted(self, agent_id: str) -> bool:
+        return agent_id in self._restrictions
 
     def settle(self) -> None:
         """Finish the draining of connected agents without tasks. A disconnected one may come back with some.
@@ -116,12 +129,8 @@ class Draining:
                 change = self._gone(agent_id) if drain.config.mark_gone else self._restrict(agent_id, drained)
                 commit(change, self._state.registrar, partial(self._settling.discard, agent_id))
 
-    def _known(self, agent_id: str) -> bool:
-        """Check whether an agent is registered, unreachable, or expected back after a failover."""
-        return any(agent_id in found for found in (self._state.agents, self._state.unreachable, self._state.recovered))
-
     def _check_known(self, agent_id: str) -> None:
-        if not self._known(agent_id):
+        if not self._agents.known(agent_id):
             raise Refusal(400, "Unknown agent")
 
     def _restrict(self, agent_id: str, restriction: Restriction) -> RegistryChange:
@@ -144,8 +153,28 @@ class Draining:
 
         return RegistryChange((Record(RESTRICTIONS, agent_id, None), Record(GONE, agent_id, gone)), take_effect)
 
+    def _restricted_at(self, agent: RegisteredAgent) -> list[str]:
+        """Return the restricted agents with the host name, address and port of this one."""
+        return [
+            agent_id
+            for agent_id in self._restrictions
+            if (other := self._agents.known(agent_id)) and (other.machine, other.pid) == (agent.machine, agent.pid)
+        ]
+
+    def _inherit(self, agent: RegisteredAgent) -> None:
+        """Give a new agent the restriction of its predecessor, unless that one was to be marked gone."""
+        for predecessor in self._restricted_at(agent):
+            restriction = self._restrictions[predecessor]
+            if restriction.drain is None or not restriction.drain.config.mark_gone:
+                self._predecessors.setdefault(agent.id, []).append(predecessor)
+                self._restrictions[agent.id] = restriction
+                self._state.registrar.put(RESTRICTIONS, agent.id, restriction)
+
     def _admitted(self, agent: RegisteredAgent) -> None:
         """Apply the decision of operators to an agent that has registered, or whose restriction has changed."""
+        for predecessor in self._predecessors.pop(agent.id, ()):
+            self._restrictions.pop(predecessor, None)
+            self._state.registrar.put(RESTRICTIONS, predecessor, None)
         restriction = agent.restriction = self._restrictions.get(agent.id)
         if restriction is None:
             return

@@ -36,4 +36,6 @@ class RegistryGc:
         oldest_first = sorted(since, key=since.__getitem__)
         too_many = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
-        return oldest_first[:too_many] + [each for each in oldest_first[too_many:] if since[each] < earliest]
+        expired = (each for each in oldest_first[too_many:] if since[each] < earliest)
+        # A drain holds however long the repair of its host takes.
+        return oldest_first[:too_many] + [each for each in expired if not self._draining.is_restricted(each)]

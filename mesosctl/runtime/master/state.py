@@ -80,6 +80,8 @@ class State:
         """By role, if they were ever set."""
         self.down: set[tuple[str, str]] = set()
         """Machines whose agents may not register (see `machine_key`)."""
+        self.arriving: list[Callable[[RegisteredAgent], None]] = []
+        """Called for an agent with a new id. What they write to the registry is durable before it is admitted."""
         self.admitted: list[Callable[[RegisteredAgent], None]] = []
         """Called with every agent that has registered, after the allocator knows it."""
         self._next = {"framework": 0, "agent": 0, "offer": 0}
