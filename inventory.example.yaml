@@ -137,6 +137,10 @@ lost_hosts: []
 # For instance: [marathon.example.com, "tools.example.com:8443"]
 browser_hosts: []
 
+# How long agents keep a destroyed persistent volume in their trash, for `mesosctl volume restore`.
+# For instance: 7days
+volume_retention: null
+
 # Limits of the services.
 limits:
   # Open files. (1-1000000000)

@@ -38,6 +38,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _flags(cluster, reader)
     _marathon_flags(cluster, reader)
     _isolation(cluster, reader)
+    _volume_retention(cluster, reader)
     _authentication(cluster, reader)
     ports.check(cluster, reader)
 
@@ -262,6 +263,12 @@ def _isolation(cluster: Cluster, reader: SettingsReader) -> None:
             near = nearest(name, ISOLATORS)
             place = ("mesos", "agent", "flags", "isolation")
             reader.complain(place, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
+
+
+def _volume_retention(cluster: Cluster, reader: SettingsReader) -> None:
+    if cluster.volume_retention and cluster.distribution != "bundled":
+        message = "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes at once"
+        reader.complain(("volume_retention",), message, involved=(("distribution",),), severity=Severity.WARNING)
 
 
 def _authentication(cluster: Cluster, reader: SettingsReader) -> None:

@@ -14,7 +14,7 @@ from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.model import distribution
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
-from mesosctl.settings.flag_values import FlagValue
+from mesosctl.settings.flag_values import KINDS, FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Choice, Either, Integer, ListOf, MapOf, Number, Text
 from mesosctl.settings.secrets import SECRET, MarathonFlagValue
 from mesosctl.settings.section import REQUIRED, Key, Overrides, Section, Variants
@@ -366,6 +366,12 @@ INVENTORY = Section(
         ListOf(form.WEB_HOST, example="marathon.example.com"),
         "Other names under which browsers reach the bundled programs, with their port unless it is 80 or 443.",
         example='[marathon.example.com, "tools.example.com:8443"]',
+    ),
+    Key(
+        "volume_retention",
+        KINDS["duration"],
+        "How long agents keep a destroyed persistent volume in their trash, for `mesosctl volume restore`.",
+        example="7days",
     ),
     Key("limits", LIMITS, LIMITS.doc),
     Key("time", TIME, TIME.doc),

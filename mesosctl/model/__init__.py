@@ -390,6 +390,8 @@ class Cluster:
     """Addresses of former hosts that are lost for good. The other hosts do not answer them."""
     browser_hosts: tuple[str, ...] = ()
     """Further names, with a port where it is not 80 or 443, under which browsers find the pages of the cluster."""
+    volume_retention: str | None = None
+    """How long agents keep the data of destroyed persistent volumes, as a duration of Mesos. None: not at all."""
     limits: Limits = Limits()
     time: Time = Time()
     docker: DockerSettings = DockerSettings()

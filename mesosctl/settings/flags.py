@@ -31,6 +31,7 @@ OWNED_AGENT = {
     "master": "the role master",
     "port": "mesos.agent.port",
     "resources": "mesos.agent.resources",
+    "volume_retention": "the top-level key volume_retention",
     "work_dir": "mesos.agent.work_dir",
 }
 OWNED_MARATHON = {

@@ -112,6 +112,9 @@ class Bench:
     def adopt(self, executor: ExecutorRecord) -> None:
         self.adopted.append(executor)
 
+    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        pass
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self.kept = now
 

@@ -22,6 +22,7 @@ from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.program import PREFIX
 from mesosctl.runtime.agent.views import state
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.http.address import ServerAddress
@@ -50,6 +51,7 @@ class Web(Bench):
         given = ["--master=127.0.0.1:5050", "--work_dir=/w", "--ip=127.0.0.1", "--log_dir=/l", "--attributes=rack:r1"]
         self.flags, _ = load(AgentFlags, given, {})
         self.nested = NestedContainers(lambda _: None, AsyncMock(), "/w", "127.0.0.1", switch_user=False)
+        self.volumes = VolumeKeeper("/w", 0.0, 0.1, self.clock.now)
         self.url = ""
         self.asked: Authentication | None = None
 
@@ -70,7 +72,7 @@ class Web(Bench):
 async def running(web: Web) -> AsyncIterator[aiohttp.ClientSession]:
     port = free_port()
     address = ServerAddress("127.0.0.1", port, "127.0.0.1", port, "localhost")
-    app = application(PREFIX, routes(web.agent, web.api, web.nested, web.flags, address, web.clock, usage))
+    app = application(PREFIX, routes(web.agent, web.api, web.nested, web.volumes, web.flags, address, web.clock, usage))
     if web.asked:
         app.middlewares.append(web.asked.middleware())
     runner = await serve(app, "127.0.0.1", port)

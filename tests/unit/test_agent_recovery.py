@@ -27,7 +27,8 @@ from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.program import connect
 from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, find, take_over
 from mesosctl.runtime.agent.recovery.compatibility import incompatible
-from mesosctl.runtime.agent.volumes import keep_volumes, link_volumes
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
+from mesosctl.runtime.agent.volumes import link_volumes
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.protocol.basics import FrameworkID, TaskID
@@ -508,6 +509,13 @@ def volume(name: str, root: str | None = None) -> Resource:
             source=source(source.Type.PATH, path=source.Path(root)) if root else None,
         ),
     )
+
+
+def keep_volumes(work_dir: str, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+    keeper = VolumeKeeper(work_dir, 0.0, 0.0, lambda: 0.0)
+    Path(work_dir).mkdir(exist_ok=True)
+    keeper.release(before, now)
+    keeper.keep(before, now)
 
 
 def test_volumes_are_made_shown_and_removed(tmp_path: Path) -> None:

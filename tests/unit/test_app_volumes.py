@@ -9,12 +9,15 @@ import msgspec
 import pytest
 
 from mesosctl.apps.volumes import ask_agents, report_of
-from mesosctl.inventory.load import load_inventory
+from mesosctl.inspection.check import findings
+from mesosctl.inventory.initial import initial, targets
+from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import views
 from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
+from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.transport.http import HttpServer
 from tests.unit.agent_bench import Bench, task
 from tests.unit.app_server import serving
@@ -86,3 +89,24 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
     assert (first.host, first.error) == ("a1", None)
     assert second.error
     assert (second.error.where, second.error.what) == ("a2", "the agent refuses /state: recovering")
+
+
+@pytest.mark.parametrize(
+    ("change", "flag", "severities", "warnings"),
+    [
+        (("", ""), "7days", ["ok"], 0),
+        (("volume_retention: 7days", ""), None, ["warning"], 0),
+        (("7days", "0secs"), "0secs", ["ok"], 0),
+        (("name: c", "name: c\ndistribution: preinstalled"), None, [], 1),
+    ],
+)
+def test_init_turns_the_trash_on_and_check_suggests_it_to_others(
+    tmp_path: Path, change: tuple[str, str], flag: str | None, severities: list[str], warnings: int
+) -> None:
+    text = initial("c", targets(["10.0.0.1", "10.0.0.2", "10.0.0.3"])).replace(*change)
+    loaded = read_bytes(text.encode(), tmp_path / "inventory.yaml")
+    cluster = loaded.cluster
+    assert cluster
+    assert agent_flags(cluster, cluster.hosts[0]).get("volume_retention") == flag
+    assert [each.severity for each in findings(cluster, {}, {}) if each.check == "volume-trash"] == severities
+    assert sum("volume_retention" in each.message for each in loaded.warnings) == warnings

@@ -65,6 +65,8 @@ GOOD = replace(
     listeners=(ListeningPort(22, "0.0.0.0", "sshd", 10),),
 )
 
+OF_THE_CLUSTER = ("authentication", "zookeeper-tls", "volume-trash")
+
 
 def cluster(**changes: Any) -> Cluster:
     return Cluster(name="c", hosts=HOSTS, path=Path("inventory.yaml"), state_dir=Path("state"), **changes)
@@ -83,7 +85,7 @@ def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, li
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
     found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.host]
     assert {finding.severity for finding in found} == {CheckSeverity.OK}
-    of_hosts = [check.id for check in CHECKS if check.id not in ("authentication", "zookeeper-tls")]
+    of_hosts = [check.id for check in CHECKS if check.id not in OF_THE_CLUSTER]
     assert [finding.check for finding in found if finding.host == "m1"] == of_hosts
 
 
@@ -213,7 +215,7 @@ def test_findings_follow_from_facts(
 
 def test_every_check_has_a_case_that_is_not_in_order() -> None:
     tried = {check for check, _, _, severity, _ in TABLE if severity is not CheckSeverity.OK}
-    assert tried == {check.id for check in CHECKS} - {"ssh", "sudo", "docker", "authentication", "zookeeper-tls"}
+    assert tried == {check.id for check in CHECKS} - {"ssh", "sudo", "docker", *OF_THE_CLUSTER}
 
 
 class TestSafety:

@@ -25,6 +25,7 @@ from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
 from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.program import PREFIX
 from mesosctl.runtime.agent.records import ExecutorRecord
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
@@ -217,7 +218,8 @@ def play_agent(asked: list[Recorded], directory: Path, *, ended: bool = False) -
     replaced = {CONTAINER: executor.container_id, WORK_DIR: str(bench.work_dir), "/var/log/mesos": str(log_dir)}
 
     async def run() -> dict[str, Answer]:
-        routes = agent_endpoints.routes(bench.agent, api, nested, flags, address, bench.clock, usage)
+        volumes = VolumeKeeper("/w", 0.0, 0.1, bench.clock.now)
+        routes = agent_endpoints.routes(bench.agent, api, nested, volumes, flags, address, bench.clock, usage)
         return await ask(routes, PREFIX, asked, replaced)
 
     return asyncio.run(run())

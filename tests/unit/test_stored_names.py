@@ -18,7 +18,7 @@ from msgspec import inspect
 
 from mesosctl import marathon_model as model
 from mesosctl.runtime import agent_protocol, stored_data
-from mesosctl.runtime.agent import checkpoint, journal
+from mesosctl.runtime.agent import checkpoint, journal, trash, volume_keeper
 from mesosctl.runtime.agent.nested import checkpoint as nested_checkpoint
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.master import agent_records, draining, maintenance, quota, weights
@@ -48,6 +48,8 @@ ROOTS: dict[str, Any] = {
     f"marathon:{records.CHANGE}": records.TreeChange,
     f"marathon:{records.INSTANCE}": records.StoredInstance,
     f"marathon:{records.DEPLOYMENT}": records.StoredDeployment,
+    f"agent:{trash.TRASH}/": trash.TrashRecord,
+    f"agent:{volume_keeper.CREATED}": dict[str, float],
     f"checkpoint:{checkpoint.BOOT_ID}": str,
     f"checkpoint:{checkpoint.STARTS}": int,
     f"checkpoint:{checkpoint.RESOURCES}": tuple[Resource, ...],

@@ -60,6 +60,7 @@ CHECKS: tuple[Check, ...] = (
     Check("package-source", "Packages can be downloaded, through the declared proxy if there is one."),
     Check("authentication", "Services accept changes only with a password."),
     Check("zookeeper-tls", "A secured cluster encrypts the connections to and among ZooKeeper's servers."),
+    Check("volume-trash", "Agents keep destroyed persistent volumes for a while."),
     Check("safety", "No safety check refuses `bootstrap`: it would lose no data, and there are packages for the host."),
 )
 
@@ -124,6 +125,7 @@ def findings(
         elif host.name in facts:
             found += _host(HostView(cluster, host, facts, clock))
     found.append(_authentication(cluster))
+    found += _volume_trash(cluster)
     found += zookeeper_tls.findings(cluster, {**unchecked, **facts})
     found += safety.findings(cluster, facts, found, unchecked)
     order = {check.id: place for place, check in enumerate(CHECKS)}
@@ -147,6 +149,23 @@ def _authentication(cluster: Cluster) -> CheckResult:
         severity=CheckSeverity.WARNING,
         message=f"without a password, {', and '.join(may)}{scripts if cluster.with_role(Role.MASTER) else ''}",
         fix="let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
+    )
+
+
+def _volume_trash(cluster: Cluster) -> Iterator[CheckResult]:
+    """Only the bundled agent has a trash. An explicit `0secs` is the operator's decision."""
+    if cluster.distribution != "bundled" or not cluster.with_role(Role.AGENT):
+        return
+    if cluster.volume_retention:
+        message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
+        yield CheckResult(check="volume-trash", host="", severity=CheckSeverity.OK, message=message)
+        return
+    yield CheckResult(
+        check="volume-trash",
+        host="",
+        severity=CheckSeverity.WARNING,
+        message="agents delete a persistent volume immediately when its app is destroyed",
+        fix="add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
     )
 
 

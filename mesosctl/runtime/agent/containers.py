@@ -7,6 +7,7 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
+from itertools import chain, filterfalse
 from typing import Any
 
 from mesosctl.runtime import agent_protocol
@@ -27,7 +28,8 @@ from mesosctl.runtime.agent.sandbox import create_sandbox, open_output, sandbox_
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.statistics import running
 from mesosctl.runtime.agent.tokens import Tokens
-from mesosctl.runtime.agent.volumes import keep_volumes, link_volumes
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
+from mesosctl.runtime.agent.volumes import is_volume, link_volumes
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.executor.processes import kill_all
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -55,6 +57,7 @@ class Containers:
         address: ServerAddress,
         streams: ExecutorStreams,
         tokens: Tokens | None,
+        volumes: VolumeKeeper,
         make_agent: Callable[[AgentEffects], Agent],
         connect: Callable[[Agent], MasterLink],
     ) -> None:
@@ -63,6 +66,7 @@ class Containers:
         The agent acts through these effects, and they report to it: so it is made here, by `make_agent`.
         """
         self._tokens = tokens
+        self._volumes = volumes
         self._inherited = dict(os.environ)  # read once: that takes longer than the rest of an executor's environment
         self._flags = flags
         self._address = address
@@ -123,6 +127,8 @@ class Containers:
         self._launching[executor.container_id] = self._spawn(self._launch(framework, executor))
 
     def hold(self, executor: ExecutorRecord) -> None:
+        if any(each.name == "disk" for each in executor.resources()):
+            self._make_room()
         if containerizer := self._of(executor):
             containerizer.update(executor)
 
@@ -139,8 +145,21 @@ class Containers:
         assert executor.pid is not None
         self._adopted.adopt(executor.container_id, executor.pid, executor.started)
 
+    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._volumes.release(before, now)
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        keep_volumes(self._flags.work_dir, before, now)
+        self._volumes.keep(before, now)
+        self._make_room()
+
+    def _make_room(self) -> None:
+        """Take out of the trash what lies on disk space that volumes and sandboxes have been granted."""
+        held = (each for _, executor in self.agent.registry.executors() for each in executor.resources())
+        granted = chain(filter(is_volume, self.agent.checkpointed), filterfalse(is_volume, held))
+        try:
+            self._volumes.make_room(self.agent.info.resources, granted)
+        except OSError as error:
+            log.warning("Cannot empty the trash of volumes: %s", error)
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
         try:

@@ -157,6 +157,7 @@ class Agent:
             case agent_protocol.SchedulerMessage():
                 self._deliver_message(message)
             case agent_protocol.Checkpoint():
+                self._effects.release_volumes(self.checkpointed, message.resources)
                 self._checkpoint.resources(message.resources)
                 before, self.checkpointed = self.checkpointed, message.resources
                 self._effects.keep_volumes(before, self.checkpointed)

@@ -37,8 +37,11 @@ class AgentEffects(Protocol):
         `container_exited` follows once it has ended, which may be now.
         """
 
+    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        """Note durably which persistent volumes are gone, before the checkpoint forgets them. Raises OSError."""
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Create the new persistent volumes and delete those that are gone. Raises OSError."""
+        """Create the new persistent volumes and move the released ones to the trash. Raises OSError."""
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
         """Link the persistent volumes of tasks that came later into the sandbox."""

@@ -16,6 +16,8 @@ from mesosctl.runtime.agent.nested import NestedContainers
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
 from mesosctl.runtime.agent.statistics import SharedUsage, Usage
+from mesosctl.runtime.agent.volume_api import VolumeApi
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -33,6 +35,7 @@ def routes(
     agent: Agent,
     api: ExecutorApi,
     nested: NestedContainers,
+    volumes: VolumeKeeper,
     flags: AgentFlags,
     address: ServerAddress,
     clock: Clock,
@@ -68,6 +71,7 @@ def routes(
     return [
         web.post("/api/v1/executor", api.handle),
         *AgentOperatorApi(context).routes(),
+        *VolumeApi(agent, volumes).routes(),
         *common_routes(context),
         *page_routes("agent"),
         *with_older_names(

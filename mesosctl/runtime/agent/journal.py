@@ -248,6 +248,9 @@ class WriteAheadEffects:
     def adopt(self, executor: ExecutorRecord) -> None:
         self._effects.adopt(executor)
 
+    def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
+        self._effects.release_volumes(before, now)
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._effects.keep_volumes(before, now)
 

@@ -38,7 +38,7 @@ from mesosctl.runtime.agent.recovery import (
 from mesosctl.runtime.agent.reserve import Reserve, is_full
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc, empty_abandoned
 from mesosctl.runtime.agent.security import authentication, executor_tokens, headers_to_master
-from mesosctl.runtime.agent.volumes import keep_volumes
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -105,7 +105,8 @@ async def run(flags: AgentFlags) -> None:
         )
 
     streams = ExecutorStreams()
-    containers = Containers(flags, address, streams, tokens, make_agent, connect_to_master)
+    volumes = VolumeKeeper(flags.work_dir, flags.volume_retention or 0.0, flags.gc_disk_headroom, clock.now)
+    containers = Containers(flags, address, streams, tokens, volumes, make_agent, connect_to_master)
     agent, nested = containers.agent, containers.nested
     api = ExecutorApi(agent, streams)
     collector = SandboxGc(flags.work_dir, flags.gc_delay, flags.gc_disk_headroom, clock, agent.registry, journal)
@@ -116,7 +117,7 @@ async def run(flags: AgentFlags) -> None:
         return containers.metrics() | collector.metrics() | recovered
 
     gate = RecoveryGate(PREFIX)
-    app = application(PREFIX, routes(agent, api, nested, flags, address, clock, containers.usage, metrics))
+    app = application(PREFIX, routes(agent, api, nested, volumes, flags, address, clock, containers.usage, metrics))
     browsers = BrowserCheck((address.hostname,), flags.browser_hosts)
     own_executors = OwnExecutors(agent)
     asked.by_connection = own_executors.caller
@@ -138,7 +139,8 @@ async def run(flags: AgentFlags) -> None:
     runner = await serve(app, address.listen_ip, port, secure, drivers.receive, may_be_plain=own_executors.has)
     log.info("Agent on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
     try:
-        found = await asyncio.to_thread(_take_over, flags, info, reserve)
+        found = await asyncio.to_thread(_take_over, flags, info, reserve, volumes)
+        volumes.recover(found.resources)
         _recover(flags, agent, nested, found)
         recovered["slave/recovery_errors"] = float(found.errors)
         if flags.recover != CLEANUP:
@@ -147,7 +149,7 @@ async def run(flags: AgentFlags) -> None:
             drivers.start()
             recovered["slave/recovery_time_secs"] = clock.monotonic() - began
             collecting = collector.run(flags.disk_watch_interval, reserve)
-            chores = (collecting, keep_bounded(outputs, agent.registry.directories))
+            chores = (collecting, volumes.run(), keep_bounded(outputs, agent.registry.directories))
             await _serve(flags, agent, containers, *chores)
         else:
             await _clean_up(flags, agent, containers)
@@ -157,7 +159,7 @@ async def run(flags: AgentFlags) -> None:
         journal.close()
 
 
-def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve) -> RecoveredState:
+def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve, volumes: VolumeKeeper) -> RecoveredState:
     """Call `take_over`, after making room for what it writes if tasks have filled the disk."""
     work = partial(take_over, flags, info)
     try:
@@ -166,12 +168,12 @@ def _take_over(flags: AgentFlags, info: AgentInfo, reserve: Reserve) -> Recovere
         if not is_full(error):
             raise
         empty_abandoned(flags.work_dir)
+        volumes.free_full_disk()
         return work()
 
 
 def _recover(flags: AgentFlags, agent: Agent, nested: NestedContainers, found: RecoveredState) -> None:
     """Continue the work of the previous agent. Raises OSError."""
-    keep_volumes(flags.work_dir, (), found.resources)
     agent.recover(found)
     nested.recover({executor.container_id for _, executor in agent.registry.executors() if executor.pid is not None})
     kill_orphans(flags.work_dir, agent.registry.directories())

@@ -1,4 +1,4 @@
-"""Creates and deletes persistent volumes, and links them into the sandboxes of tasks.
+"""Finds the directories of persistent volumes, and links them into the sandboxes of tasks.
 
 A volume is a directory `volumes/roles/ROLE/ID` in the work directory, or in the root of its disk if it has a source, as
 in Apache Mesos (src/slave/paths.cpp). A volume on a disk of its own (MOUNT) is that disk. In sandboxes it is a symbolic
@@ -7,7 +7,6 @@ link.
 
 from __future__ import annotations
 
-import logging
 import os
 import pwd
 import shutil
@@ -18,37 +17,42 @@ from mesosctl.runtime.agent.posix_acl import admit
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 
-log = logging.getLogger(__name__)
-
 _Source = Resource.DiskInfo.Source
+
+
+def is_volume(resource: Resource) -> bool:
+    return resource.disk is not None and resource.disk.persistence is not None
+
+
+def persistence_id(volume: Resource) -> str:
+    assert volume.disk is not None
+    assert volume.disk.persistence is not None
+    return volume.disk.persistence.id
+
+
+def role_of(volume: Resource) -> str:
+    (role,) = Resources.of([volume]).reservations()
+    return role
+
+
+def is_whole_disk(disk: Resource) -> bool:
+    source = disk.disk.source if disk.disk else None
+    return bool(source and source.type is _Source.Type.MOUNT and source.mount and source.mount.root)
+
+
+def disk_root(work_dir: str, disk: Resource) -> Path:
+    """Return the root of a MOUNT or PATH disk, or else the work directory."""
+    source = disk.disk.source if disk.disk else None
+    place = source and (source.mount if is_whole_disk(disk) else source.path)
+    return Path(work_dir, place.root if place and place.root else "")
 
 
 def volume_path(work_dir: str, volume: Resource) -> Path:
     """Return the directory of a persistent volume."""
-    assert volume.disk is not None
-    assert volume.disk.persistence is not None
-    root = work_dir
-    source = volume.disk.source
-    if source and source.type is _Source.Type.MOUNT and source.mount and source.mount.root:
-        return Path(work_dir, source.mount.root)
-    if source and source.path and source.path.root:
-        root = str(Path(work_dir, source.path.root))
-    (role,) = Resources.of([volume]).reservations()
-    return Path(root, "volumes", "roles", role.replace("/", " "), volume.disk.persistence.id)
-
-
-def keep_volumes(work_dir: str, before: Iterable[Resource], now: Iterable[Resource]) -> None:
-    """Create the directories of new volumes, and delete those of volumes that are gone. Raises OSError."""
-    kept = {volume_path(work_dir, each) for each in now if _is_volume(each)}
-    for path in kept:
-        path.mkdir(parents=True, exist_ok=True)
-    for path in {volume_path(work_dir, each) for each in before if _is_volume(each)} - kept:
-        log.info("Removing the persistent volume %s", path)
-        if path.is_mount():
-            for each in path.iterdir():
-                shutil.rmtree(each) if each.is_dir() and not each.is_symlink() else each.unlink()
-        elif path.exists():
-            shutil.rmtree(path)
+    root = disk_root(work_dir, volume)
+    if is_whole_disk(volume):
+        return root
+    return root / "volumes" / "roles" / role_of(volume).replace("/", " ") / persistence_id(volume)
 
 
 def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> None:
@@ -58,7 +62,7 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
     container path is not within the sandbox.
     """
     for resource in resources:
-        if resource.disk is None or resource.disk.volume is None or not _is_volume(resource):
+        if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
             continue
         name = resource.disk.volume.container_path
         if os.path.isabs(name) or ".." in Path(name).parts or not Path(name).parts:
@@ -78,7 +82,7 @@ def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
     """
     binds = []
     for resource in resources:
-        if resource.disk is None or resource.disk.volume is None or not _is_volume(resource):
+        if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
             continue
         volume = resource.disk.volume
         source = _hand_over(volume_path(work_dir, resource), user)
@@ -99,7 +103,3 @@ def _hand_over(volume: Path, user: str | None) -> Path:
     elif found.pw_uid not in (owner, 0):
         admit(volume, found.pw_uid)
     return volume
-
-
-def _is_volume(resource: Resource) -> bool:
-    return resource.disk is not None and resource.disk.persistence is not None

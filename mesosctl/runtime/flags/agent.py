@@ -210,5 +210,8 @@ class AgentFlags(MesosFlags):
     sandbox_directory: str = flag(PATH, "/mnt/mesos/sandbox", "Where docker containers see their sandbox.")
     strict: bool = flag(SWITCH, "true", "Do not start where something that was written down cannot be read.")
     switch_user: bool = flag(SWITCH, "true", "Run tasks as the user that the task or its framework names.")
+    volume_retention: float | None = optional(
+        DURATION, "How long the trash keeps a destroyed persistent volume. By default it is deleted at once."
+    )
     work_dir: str = required(PATH, "Directory for sandboxes and all that the agent keeps.")
     zk_session_timeout: float = flag(DURATION, "10secs", "How long ZooKeeper may be silent.")

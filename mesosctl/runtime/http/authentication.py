@@ -48,6 +48,7 @@ _READ_PATHS = (
     "/slaves",
     "/state",
     "/tasks",
+    "/volumes",
 )
 _OTHERS = {
     "/api/v1/scheduler": Access.SCHEDULER,

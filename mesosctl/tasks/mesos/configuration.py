@@ -172,6 +172,8 @@ def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         flags["ip"] = host.address
     if isinstance(cluster.distribution, MesosTarball):
         flags["launcher_dir"] = f"{mesos.prefix}/libexec/mesos"
+    if cluster.distribution == "bundled" and cluster.volume_retention:
+        flags["volume_retention"] = cluster.volume_retention
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
     if "jwt_secret_key" in security and cluster.distribution != "bundled":
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise

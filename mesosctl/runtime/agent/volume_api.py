@@ -1,0 +1,210 @@
+"""The routes with which operators see an agent's persistent volumes, and restore or purge those in its trash.
+
+    GET  /volumes[?measure=true]
+    POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
+    POST /trash/purge       {"entry": ID}
+
+Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
+one, and `create_volumes` to put data into one.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from typing import Any, TypeVar
+
+import msgspec
+from aiohttp import web
+
+from mesosctl.runtime.agent.containerizer.disk import used_bytes
+from mesosctl.runtime.agent.core import Agent
+from mesosctl.runtime.agent.records import ExecutorState
+from mesosctl.runtime.agent.trash import Entry, State, has_data
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
+from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
+from mesosctl.runtime.authorization import Permit
+from mesosctl.runtime.http.authentication import permit_of, principal_of
+from mesosctl.runtime.http.common_endpoints import view_route
+from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.runtime.protocol.resources import Resource
+
+Json = dict[str, Any]
+T = TypeVar("T")
+_MEASURE_SECONDS = 20.0
+"""After this time the answer leaves out the sizes that are not known yet."""
+
+
+class Purge(msgspec.Struct, forbid_unknown_fields=True):
+    entry: str
+
+
+class Restore(msgspec.Struct, forbid_unknown_fields=True):
+    entry: str
+    volume: str = ""
+    replace: bool = False
+    """The volume may hold data. They go to the trash."""
+    claim: str = ""
+
+
+class VolumeApi:
+    def __init__(self, agent: Agent, keeper: VolumeKeeper) -> None:
+        self._agent = agent
+        self._keeper = keeper
+
+    def routes(self) -> list[web.RouteDef]:
+        return [
+            view_route("/volumes", self._list),
+            web.post("/trash/restore", self._restore),
+            web.post("/trash/purge", self._purge),
+        ]
+
+    async def _list(self, request: web.Request) -> Json:
+        permit = _operator(request)
+        volumes = [each for each in self._volumes() if permit.allows("view_roles", role_of(each))]
+        entries = [each for each in self._entries() if permit.allows("view_roles", role_of(each.record.volume))]
+        live, trashed = [self._live_view(each) for each in volumes], [self._entry_view(each) for each in entries]
+        sizes: dict[str, int] = {}
+
+        def measure() -> None:
+            for entry in entries:
+                sizes[str(entry.path)] = entry.used_bytes()
+            for view in live:
+                with suppress(OSError):
+                    sizes[view["path"]] = used_bytes(view["path"])
+
+        if request.query.get("measure") == "true":
+            with suppress(TimeoutError):
+                await asyncio.wait_for(asyncio.to_thread(measure), _MEASURE_SECONDS)
+        for view in (*live, *trashed):
+            view["used_bytes"] = sizes.get(view["path"])
+        return {"retention": self._keeper.retention, "volumes": live, "trash": trashed}
+
+    async def _restore(self, request: web.Request) -> web.Response:
+        """Nothing is awaited between the checks and the change, so no task can start in between."""
+        permit = _operator(request)
+        call = await _read(request, Restore)
+        if bool(call.volume) == bool(call.claim):
+            raise Refusal(400, "Expecting either 'volume' or 'claim'")
+        entry = self._entry(call.entry, permit)
+        if call.claim:
+            permit.require("create_volumes")  # the role of the next volume is not known
+            with _reporting_failure():
+                self._keeper.trash.claim(entry, call.claim)
+            return web.json_response({})
+        volume = self._target(call, entry, permit)
+        with _reporting_failure():
+            self._keeper.restore(entry, volume)
+        return web.json_response({})
+
+    async def _purge(self, request: web.Request) -> web.Response:
+        permit = _operator(request)
+        entry = self._entry((await _read(request, Purge)).entry, permit)
+        with _reporting_failure():
+            self._keeper.trash.condemn(entry)
+            with suppress(TimeoutError):  # the thread continues, and the entry is no longer listed
+                await asyncio.wait_for(asyncio.to_thread(self._keeper.trash.erase, entry), _MEASURE_SECONDS)
+        return web.json_response({})
+
+    def _entries(self) -> list[Entry]:
+        return [each for each in self._keeper.trash.entries(State.KEPT) if each.path.exists()]
+
+    def _entry(self, id: str, permit: Permit) -> Entry:
+        entry = next((each for each in self._entries() if each.id == id), None)
+        if entry is None:
+            raise Refusal(404, f"The trash has no entry '{id}'")
+        permit.require("destroy_volumes", [_creator(entry.record.volume)])
+        return entry
+
+    def _target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
+        """Return the volume that a call names, if the entry's data can safely be put into it."""
+        volumes = [each for each in self._volumes() if persistence_id(each) == call.volume]
+        if len(volumes) != 1:
+            raise Refusal(404, f"This agent has {len(volumes)} volumes with the id '{call.volume}'")
+        (volume,) = volumes
+        permit.require("create_volumes", [role_of(volume)])
+        permit.require("destroy_volumes", [_creator(volume)])
+        path = self._path(volume)
+        if disk_root(self._keeper.work_dir, volume) != entry.disk or path.is_mount():
+            raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
+        if users := self._users(volume):
+            raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(users)}")
+        if has_data(path) and not call.replace:
+            raise Refusal(409, f"Volume '{call.volume}' is not empty")
+        return volume
+
+    def _volumes(self) -> list[Resource]:
+        return list(filter(is_volume, self._agent.checkpointed))
+
+    def _path(self, volume: Resource) -> Path:
+        return volume_path(self._keeper.work_dir, volume)
+
+    def _users(self, volume: Resource) -> list[str]:
+        """Return the executors that hold a volume. A command's container counts until all its processes have ended."""
+        users = []
+        for _, executor in self._agent.registry.executors():
+            ended = (*executor.terminated.values(), *executor.completed) if executor.is_command else ()
+            resources = (*executor.resources(), *(each for task in ended for each in task.info.resources))
+            ids = {persistence_id(each) for each in resources if is_volume(each)}
+            if executor.state is not ExecutorState.TERMINATED and persistence_id(volume) in ids:
+                users.append(executor.id)
+        return users
+
+    def _live_view(self, volume: Resource) -> Json:
+        path = self._path(volume)
+        return _view(volume, path, disk_root(self._keeper.work_dir, volume)) | {
+            "created": self._keeper.created.get(str(path)),
+            "empty": not has_data(path),
+            "used_by": self._users(volume),
+        }
+
+    def _entry_view(self, entry: Entry) -> Json:
+        record = entry.record
+        return _view(record.volume, entry.path, entry.disk) | {
+            "entry": entry.id,
+            "trashed": record.trashed,
+            "expires": record.expires,
+            "claim": record.claim,
+        }
+
+
+def _view(volume: Resource, path: Path, disk: Path) -> Json:
+    assert volume.disk is not None
+    return {
+        "id": persistence_id(volume),
+        "role": role_of(volume),
+        "container_path": volume.disk.volume.container_path if volume.disk.volume else "",
+        "megabytes": volume.scalar.value if volume.scalar else 0.0,
+        "path": str(path),
+        "disk": str(disk),
+        "whole_disk": is_whole_disk(volume),
+    }
+
+
+def _operator(request: web.Request) -> Permit:
+    """Return the caller's permissions. Raises Refusal (403) for an executor, whose token the realm accepts."""
+    caller = principal_of(request)
+    if caller and caller.container_id:
+        raise Refusal(403, "403 Forbidden.")
+    return permit_of(request)
+
+
+def _creator(volume: Resource) -> str | None:
+    return volume.disk.persistence.principal if volume.disk and volume.disk.persistence else None
+
+
+async def _read(request: web.Request, call: type[T]) -> T:
+    try:
+        return msgspec.json.decode(await request.read(), type=call)
+    except (msgspec.MsgspecError, UnicodeDecodeError) as error:
+        raise Refusal(400, f"Failed to parse the request: {error}") from None
+
+
+@contextmanager
+def _reporting_failure() -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise Refusal(500, str(error)) from None

@@ -1,0 +1,134 @@
+"""Creates, destroys and restores the persistent volumes of an agent, and decides how long the trash keeps data."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import shutil
+from collections import defaultdict
+from collections.abc import Callable, Iterable
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from mesosctl.runtime.agent.containerizer.base import MB
+from mesosctl.runtime.agent.journal import save
+from mesosctl.runtime.agent.reserve import ENOUGH
+from mesosctl.runtime.agent.trash import Entry, State, Trash
+from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, volume_path
+from mesosctl.runtime.protocol.resources import Resource
+
+log = logging.getLogger(__name__)
+
+CREATED = "volumes/created.json"
+"""When each volume was created, by its directory. Only shown to operators."""
+_SWEEP_SECONDS = 5.0
+
+
+class VolumeKeeper:
+    """Methods raise OSError. Resources other than persistent volumes are ignored."""
+
+    def __init__(self, work_dir: str, retention: float, headroom: float, now: Callable[[], float]) -> None:
+        """`retention` is in seconds. `headroom` is the part of each disk that the trash leaves free."""
+        self.work_dir = work_dir
+        self.retention = retention
+        self.trash = Trash(work_dir, now)
+        self.created: dict[str, float] = {}
+        self._headroom = headroom
+        self._now = now
+        with suppress(OSError, msgspec.MsgspecError):
+            self.created = msgspec.json.decode(Path(work_dir, CREATED).read_bytes(), type=dict[str, float])
+
+    def recover(self, checkpointed: Iterable[Resource]) -> None:
+        """Finish what the previous agent began."""
+        volumes = tuple(filter(is_volume, checkpointed))
+        self.trash.settle(volumes)
+        self.keep(volumes, volumes)
+
+    def release(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+        """Note which volumes will be destroyed. Call this before the checkpoint forgets them."""
+        known, staying = self._by_identity(before), self._by_identity(now)
+        self.trash.settle(known.values())  # the last checkpoint may have failed
+        for identity, volume in known.items():
+            if identity not in staying:
+                self.trash.announce(volume, self.retention)
+
+    def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
+        """Move the released volumes to the trash, and create the directories of new ones."""
+        known, volumes = self._by_identity(before), self._by_identity(now)
+        for entry in self.trash.entries(State.MOVING):
+            try:
+                self.trash.move_in(entry)
+            except OSError as error:
+                entry.is_stuck = True
+                log.error("The destroyed volume %s stays where it is until it expires: %s", entry.origin, error)
+        for (path, _), volume in volumes.items():
+            try:
+                self.trash.hand_over(volume)
+            except OSError as error:
+                log.error("Cannot prepare the persistent volume %s: %s", path, error)
+            path.mkdir(parents=True, exist_ok=True)
+        if volumes.keys() != known.keys():
+            self._note_creation(volumes.keys() - known.keys(), volumes)
+
+    def restore(self, entry: Entry, volume: Resource) -> None:
+        """Put an entry's data into a live volume on the same disk. What the volume holds goes to the trash."""
+        self.trash.claim(entry, persistence_id(volume))
+        retention = self.retention or entry.record.expires - entry.record.trashed
+        try:
+            self.trash.move_in(self.trash.announce(volume, retention))
+            self.trash.hand_over(volume)
+        finally:
+            self.trash.settle((volume,))
+            volume_path(self.work_dir, volume).mkdir(parents=True, exist_ok=True)
+
+    def make_room(self, total: Iterable[Resource], granted: Iterable[Resource]) -> None:
+        """Purge what the trash holds beyond the disk space that is not granted. `total`: the agent's resources."""
+        if not self.trash.disposable():
+            return
+        room: dict[Path, float] = defaultdict(float)
+        for sign, resources in ((1, total), (-1, granted)):
+            for each in resources:
+                if each.name == "disk" and each.scalar:
+                    room[disk_root(self.work_dir, each)] += sign * each.scalar.value * MB
+        self.trash.fit(room)
+
+    def free_full_disk(self) -> None:
+        """Purge the oldest entries in the work directory until an agent has room to start."""
+        for entry in self.trash.entries(State.PURGING) + self.trash.entries(State.KEPT):
+            if entry.disk == Path(self.work_dir) and shutil.disk_usage(self.work_dir).free < ENOUGH:
+                self.trash.purge(entry)
+
+    async def run(self) -> None:
+        """Sweep the trash regularly. Never returns."""
+        while True:
+            try:
+                await self.sweep()
+            except OSError as error:
+                log.warning("Cannot empty the trash of volumes: %s", error)
+            await asyncio.sleep(_SWEEP_SECONDS)
+
+    async def sweep(self) -> None:
+        """Delete the entries that have expired, and the oldest ones of disks that are running short."""
+        for condemned in self.trash.entries(State.PURGING):
+            try:
+                await asyncio.to_thread(self.trash.erase, condemned)
+            except OSError as error:
+                log.warning("Cannot delete %s: %s", condemned.path, error)
+        while entry := self.trash.overdue(self._headroom):
+            self.trash.condemn(entry)
+            await asyncio.to_thread(self.trash.erase, entry)
+        for entry in self.trash.entries(State.KEPT):
+            if not entry.is_measured:  # now, so that `make_room` need not do it while a task waits
+                await asyncio.to_thread(entry.used_bytes)
+
+    def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
+        """The directory alone does not identify a volume: all volumes of a MOUNT disk have the same."""
+        return {(volume_path(self.work_dir, each), persistence_id(each)): each for each in resources if is_volume(each)}
+
+    def _note_creation(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
+        times = self.created | {str(path): self._now() for path, _ in new}
+        self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
+        with suppress(OSError):
+            save(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
