@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
+from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.spec import OWN
@@ -71,7 +72,7 @@ def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
         return cluster
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
-    more = tuple(name.partition(":")[0] for name in cluster.browser_hosts)
+    more = tuple(urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts)
     try:
         stored = vault.read(ClusterState(cluster.state_dir))
     except MesosctlError as error:

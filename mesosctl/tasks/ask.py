@@ -7,6 +7,7 @@ import gzip
 import json
 from typing import Any
 
+from mesosctl.tasks.common import endpoint
 from mesosctl.templates.filters import sh
 
 
@@ -19,7 +20,7 @@ def get(address: str, port: str, path: str, *, tls: bool = False, credential: st
     head, value = ("%s", ' "$head"') if credential else ("", "")
     request = f"printf 'GET {path} HTTP/1.0\\r\\n{head}\\r\\n'{value}"
     if tls:
-        ask = f"{request} | openssl s_client -quiet -connect {address}:{port}"
+        ask = f"{request} | openssl s_client -quiet -connect {sh(endpoint(address, port))}"
     else:
         ask = f"exec 3<>/dev/tcp/{address}/{port} && {request} >&3 && cat <&3"
     if credential:

@@ -32,7 +32,7 @@ def get(host: Host, cluster: Cluster, node: Node, role: Role, path: str, *, anon
     lines = [f"GET {path} HTTP/1.0", f"Host: {server.netloc}", *([f"Authorization: {login.header}"] if login else [])]
     say = f"printf '%s\\r\\n' {' '.join(map(shlex.quote, lines))} ''"
     if server.scheme == "https":
-        script = f"{say} | openssl s_client -quiet -connect {server.netloc} 2>/dev/null"
+        script = f"{say} | openssl s_client -quiet -connect {shlex.quote(server.netloc)} 2>/dev/null"
     else:
         script = f"exec 3<>/dev/tcp/{server.hostname}/{server.port} && {say} >&3 && cat <&3"
     # The script is read, not given as an argument, so that no list of processes shows a login.

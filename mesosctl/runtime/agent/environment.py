@@ -13,6 +13,7 @@ from mesosctl.runtime.agent.tokens import Tokens, agent_process
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
 from mesosctl.runtime.executor.task_process import with_environment
 from mesosctl.runtime.flags.kinds import format_duration
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.tls import CA_FILE, executor_variables
@@ -51,9 +52,9 @@ def executor_environment(
     grace = executor.info.shutdown_grace_period
     seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
     own = {
-        "MESOS_AGENT_ENDPOINT": f"{agent.ip}:{agent.port}",
+        "MESOS_AGENT_ENDPOINT": address_text(agent.ip, agent.port),
         "MESOS_SLAVE_ID": agent.agent_id,
-        "MESOS_SLAVE_PID": f"{agent_process(agent.tokens, executor.container_id)}@{agent.ip}:{agent.port}",
+        "MESOS_SLAVE_PID": f"{agent_process(agent.tokens, executor.container_id)}@{address_text(agent.ip, agent.port)}",
         "MESOS_FRAMEWORK_ID": framework.id.value if framework.id else "",
         "MESOS_EXECUTOR_ID": executor.id,
         "MESOS_DIRECTORY": executor.directory,

@@ -31,8 +31,8 @@ class OwnExecutors:
 
     def at(self, peer: Endpoint, own: Endpoint) -> Principal | None:
         """Return the executor at the other end of a connection. `own`: this end's address."""
-        if peer[0] != own[0] or ":" in peer[0]:
-            return None  # it comes from another host; agents listen on IPv4
+        if peer[0] != own[0]:
+            return None  # it comes from another host
         inode = _inode(peer, own)
         if inode is None:
             return None
@@ -61,7 +61,7 @@ class OwnExecutors:
 
 def _inode(near: Endpoint, far: Endpoint) -> int | None:
     """Return the inode of the socket that is bound to `near` and connected with `far`."""
-    with open(_CONNECTIONS, encoding="ascii") as file:
+    with open(_CONNECTIONS + ("6" if ":" in near[0] else ""), encoding="ascii") as file:
         text = file.read()
     found = text.find(f" {_as_listed(near)} {_as_listed(far)} ")
     if found < 0:
@@ -70,8 +70,9 @@ def _inode(near: Endpoint, far: Endpoint) -> int | None:
 
 
 def _as_listed(endpoint: Endpoint) -> str:
-    (number,) = struct.unpack("=I", socket.inet_aton(endpoint[0]))
-    return f"{number:08X}:{endpoint[1]:04X}"
+    address, port = endpoint
+    packed = socket.inet_pton(socket.AF_INET6 if ":" in address else socket.AF_INET, address.partition("%")[0])
+    return "".join(f"{word:08X}" for (word,) in struct.iter_unpack("=I", packed)) + f":{port:04X}"
 
 
 def _processes(executor: ExecutorRecord) -> Iterable[int]:

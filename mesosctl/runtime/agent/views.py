@@ -12,6 +12,7 @@ from mesosctl.runtime.agent.statistics import Usage, running, statistics
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.http.pieces import Later, Listed, at_once
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Form, Resources, summary, with_checkpointed
@@ -36,7 +37,7 @@ def state(
     view: Json = about() | {
         "start_time": started,
         "id": agent.info.id.value if agent.info.id else "",
-        "pid": f"slave(1)@{address.ip}:{address.port}",
+        "pid": f"slave(1)@{address_text(address.ip, address.port)}",
         "hostname": agent.info.hostname,
         "capabilities": [capability.type for capability in CAPABILITIES],
         "resources": summary(total),

@@ -271,8 +271,9 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
     def head(self, path: str, body: bytes, headers: str) -> bytes:
         """Return the head of a POST of JSON. `headers`: further header lines, each with its line end."""
         token = f"Authorization: Bearer {self.token}\r\n" if self.token else ""
+        host = f"[{self.host}]" if ":" in self.host else self.host
         return (
-            f"POST {path} HTTP/1.1\r\nHost: {self.host}:{self.port}\r\nContent-Type: application/json\r\n"
+            f"POST {path} HTTP/1.1\r\nHost: {host}:{self.port}\r\nContent-Type: application/json\r\n"
             f"{token}{headers}Content-Length: {len(body)}\r\n\r\n"
         ).encode()
 
@@ -282,7 +283,7 @@ def agent_endpoint(environment: Mapping[str, str]) -> AgentEndpoint:
     host, _, port = environment["MESOS_AGENT_ENDPOINT"].rpartition(":")
     tls = client(environment)
     choice = TlsChoice(tls, asks_first=False, read_again=(lambda: client(_tls_now(environment))) if tls else None)
-    return AgentEndpoint(host, int(port), choice, environment.get(HOSTNAME), environment.get(TOKEN))
+    return AgentEndpoint(host.strip("[]"), int(port), choice, environment.get(HOSTNAME), environment.get(TOKEN))
 
 
 def _tls_now(environment: Mapping[str, str]) -> Mapping[str, str]:

@@ -29,6 +29,7 @@ from mesosctl.runtime.framework.backoff import Backoff
 from mesosctl.runtime.framework.connection import MasterConnection
 from mesosctl.runtime.framework.errors import AbortedError
 from mesosctl.runtime.framework.session import Disconnected, Received, Session
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.basics import AgentID, Credential, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo, MasterInfo
 from mesosctl.runtime.protocol.codec import MediaType
@@ -285,7 +286,7 @@ class Scheduler:
         """The master's name if a certificate must match it, otherwise its IP address."""
         port = leader.address.port if leader.address else leader.port
         by_name = self._tls and not self._tls.by_address
-        return f"{leader.hostname}:{port}" if by_name and leader.hostname else endpoint(leader)
+        return address_text(leader.hostname, port) if by_name and leader.hostname else endpoint(leader)
 
     async def _subscribe(self, master: str) -> None:
         call = self._session.connecting()

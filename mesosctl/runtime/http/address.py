@@ -5,8 +5,6 @@ from __future__ import annotations
 import socket
 from dataclasses import dataclass
 
-ANY = "0.0.0.0"
-
 
 @dataclass(frozen=True)
 class ServerAddress:
@@ -35,12 +33,17 @@ def resolve(
     """
     known_ip = advertise_ip or ip or socket.gethostbyname(socket.gethostname())
     return ServerAddress(
-        listen_ip=ip or ANY,
+        listen_ip=ip or all_addresses(known_ip),
         listen_port=port,
         ip=known_ip,
         port=advertise_port or port,
         hostname=hostname or (_name(known_ip) if lookup else known_ip),
     )
+
+
+def all_addresses(advertised: str) -> str:
+    """Return the address that stands for all of the advertised one's family. A name counts as IPv4."""
+    return "::" if ":" in advertised else "0.0.0.0"
 
 
 def _name(ip: str) -> str:

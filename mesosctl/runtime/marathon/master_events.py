@@ -7,6 +7,7 @@ from base64 import b64encode
 
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.framework.session import Disconnected
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.protocol.scheduler import Event
@@ -56,7 +57,7 @@ async def _subscribed(event: Event.Subscribed, context: Context) -> None:
         writer.write(writer.archive.subscribed(framework_id), lambda: None)
         await writer.flush()
     master = event.master_info
-    address = f"{master.hostname}:{master.port}" if master else ""
+    address = address_text(master.hostname or "", master.port) if master else ""
     context.master = f"http://{address}/" if address else None
     if is_new:
         context.bus.say("scheduler_registered_event", frameworkId=framework_id, master=address)

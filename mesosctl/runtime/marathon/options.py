@@ -100,7 +100,7 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
         failover_timeout=flags.failover_timeout,
         checkpoint=flags.checkpoint,
         role=flags.mesos_role,
-        hostname=own.rpartition(":")[0],
+        hostname=own.rpartition(":")[0].strip("[]"),
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in kinds),

@@ -24,7 +24,7 @@ from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.framework.errors import AbortedError, FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
-from mesosctl.runtime.http.address import ANY
+from mesosctl.runtime.http.address import all_addresses
 from mesosctl.runtime.http.server import site
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.proxy import Proxy
@@ -190,12 +190,13 @@ async def _serve(flags: MarathonFlags, app: web.Application, tls: Tls | None) ->
         auto_decompress=False,  # compressed bodies are refused
     )
     await runner.setup()
+    everywhere = all_addresses(flags.hostname or "")
     try:
         if flags.http:
             secure = tls if tls and tls.plain_too else None
-            await site(runner, flags.http_address or ANY, flags.http_port, secure).start()
+            await site(runner, flags.http_address or everywhere, flags.http_port, secure).start()
         if tls and (flags.ssl_keystore_path is not None or not flags.http):
-            await site(runner, flags.https_address or ANY, flags.https_port, tls).start()
+            await site(runner, flags.https_address or everywhere, flags.https_port, tls).start()
     except OSError:
         await runner.cleanup()
         raise

@@ -22,6 +22,7 @@ from mesosctl.runtime.http.log_level import LogLevel
 from mesosctl.runtime.http.numbers import whole_number
 from mesosctl.runtime.http.pieces import Later, Shared
 from mesosctl.runtime.http.system import system_metrics
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.master.agent_files import agent_file_routes
 from mesosctl.runtime.master.operator import older
 from mesosctl.runtime.master.operator.api import MasterOperatorApi
@@ -105,7 +106,7 @@ def _view(state: State, shared: Shared, view: View, request: web.Request) -> obj
 
 async def _redirect(state: State, request: web.Request) -> web.StreamResponse:
     info = state.options.info
-    return empty_response(307, {hdrs.LOCATION: f"//{info.hostname}:{info.port}"})
+    return empty_response(307, {hdrs.LOCATION: f"//{address_text(info.hostname or '', info.port)}"})
 
 
 def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:

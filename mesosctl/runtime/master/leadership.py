@@ -23,6 +23,7 @@ from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry import DeposedError, Storage
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.routing import route_path
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
@@ -111,13 +112,13 @@ class Leadership:
             raise Refusal(503, "No leader elected")
         if not self._leads and endpoint(leader) == endpoint(own):
             raise Refusal(503, "No leader elected")  # a previous run of this master, whose session has not expired yet
-        host = leader.hostname or endpoint(leader).rpartition(":")[0]
+        host = leader.hostname or endpoint(leader).rpartition(":")[0].strip("[]")
         scheme = ""
         if self._is_mixed:
             ip, _, port = endpoint(leader).rpartition(":")
             with suppress(OSError):
                 scheme = f"{await scheme_of(ip.strip('[]'), int(port), secure=secure)}:"
-        return empty_response(307, {hdrs.LOCATION: f"{scheme}//{host}:{leader.port}{path}"})
+        return empty_response(307, {hdrs.LOCATION: f"{scheme}//{address_text(host, leader.port)}{path}"})
 
     async def _elected(self) -> None:
         election = self._election

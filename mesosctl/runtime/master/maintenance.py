@@ -163,7 +163,7 @@ def _check(machine_id: MachineID, seen: Iterable[tuple[str, str]]) -> None:
         raise Refusal(400, "Both 'hostname' and 'ip' for a machine are empty")
     if machine_id.ip:
         try:
-            ipaddress.IPv4Address(machine_id.ip)
+            ipaddress.ip_address(machine_id.ip)
         except ValueError:
             raise Refusal(400, f"Failed to parse the IP '{machine_id.ip}'") from None
     if machine_key(machine_id) in seen:

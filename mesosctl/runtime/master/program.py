@@ -144,7 +144,7 @@ def master_info(address: ServerAddress) -> MasterInfo:
         id=str(uuid.uuid4()),
         ip=ip_number(address.ip),
         port=address.port,
-        pid=f"master@{address.ip}:{address.port}",
+        pid=f"master@{address_text(address.ip, address.port)}",
         hostname=address.hostname,
         version=VERSION,
         address=basics.Address(hostname=address.hostname, ip=address.ip, port=address.port),

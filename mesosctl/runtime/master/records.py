@@ -12,6 +12,7 @@ from msgspec import Struct
 
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Timer
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol import offers
 from mesosctl.runtime.protocol.basics import FrameworkID, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.cluster import AgentInfo, DrainInfo, FrameworkInfo
@@ -293,7 +294,7 @@ class RegisteredAgent:
 
 def pid(ip: str, port: int) -> str:
     """Return the name of an agent process, like in Mesos."""
-    return f"slave(1)@{ip}:{port}"
+    return f"slave(1)@{address_text(ip, port)}"
 
 
 @dataclass(frozen=True)

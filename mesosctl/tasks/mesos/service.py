@@ -209,7 +209,7 @@ def _only_tls(flags: Mapping[str, str]) -> bool:
 
 
 def _advertised(flags: Mapping[str, str]) -> str:
-    return f"{flags['hostname']}:{flags.get('advertise_port', flags['port'])}"
+    return endpoint(flags["hostname"], flags.get("advertise_port", flags["port"]))
 
 
 def master_metrics(cluster: Cluster, host: Host) -> str:

@@ -9,7 +9,7 @@ from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import Ask, answering
 from mesosctl.verify.services import environment
-from mesosctl.verify.suite.test_mesos import PREFIX, address, configuration, has_zookeeper, servers, zookeeper
+from mesosctl.verify.suite.test_mesos import PREFIX, address, at_port, configuration, has_zookeeper, servers, zookeeper
 
 TITLE = "HA"
 
@@ -47,7 +47,7 @@ def test_redirects(node: Node, cluster: Cluster, ask: Ask) -> None:
     answer = ask(node, Role.MASTER, "/redirect")
     assert answer.status == 307, f"/redirect answers {answer.status}"
     place = answer.headers.get("location", "").partition("//")[2].partition("/")[0]
-    known = {f"{other.address}:{cluster.mesos.master.port}" for other in cluster.with_role(Role.MASTER)}
+    known = {at_port(other, cluster.mesos.master.port) for other in cluster.with_role(Role.MASTER)}
     assert place in known, f"it sends them to {place or 'nowhere'}"
 
 

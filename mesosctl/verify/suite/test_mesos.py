@@ -22,10 +22,11 @@ def configuration(cluster: Cluster) -> str:
 
 def servers(cluster: Cluster) -> list[str]:
     """The ensemble as zk:// URLs list it."""
-    return sorted(
-        f"{'[' + node.address + ']' if ':' in node.address else node.address}:{cluster.zookeeper.client_port}"
-        for node in cluster.with_role(Role.ZOOKEEPER)
-    )
+    return sorted(at_port(node, cluster.zookeeper.client_port) for node in cluster.with_role(Role.ZOOKEEPER))
+
+
+def at_port(node: Node, port: int) -> str:
+    return f"[{node.address}]:{port}" if ":" in node.address else f"{node.address}:{port}"
 
 
 def zookeeper(url: str) -> tuple[list[str], str]:
@@ -179,7 +180,7 @@ def test_agent_master(host: Host, cluster: Cluster) -> None:
         assert zookeeper(found) == (servers(cluster), cluster.mesos.zk_path), "it looks elsewhere"
     else:
         (master,) = cluster.with_role(Role.MASTER)
-        assert found == f"{master.address}:{cluster.mesos.master.port}", f"it looks at {found}"
+        assert found == at_port(master, cluster.mesos.master.port), f"it looks at {found}"
 
 
 @check(Role.AGENT)
@@ -187,7 +188,7 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent is registered and active with the leading master"""
     leading = [answer for answer in answering(ask, cluster, Role.MASTER, "/slaves").values() if answer.status == 200]
     assert leading, "no master leads"
-    place = f"{node.address}:{cluster.mesos.agent.port}"
+    place = at_port(node, cluster.mesos.agent.port)
     active = [each["active"] for each in leading[0].json["slaves"] if each["pid"].rpartition("@")[2] == place]
     assert active, "the leading master does not know it"
     assert any(active), "the leading master has it as not active"

@@ -76,7 +76,7 @@ class System:
             "local_port_min": flags.local_port_min,
             "local_port_max": flags.local_port_max,
             "executor": flags.executor,
-            "hostname": context.leadership.own.rpartition(":")[0],
+            "hostname": context.leadership.own.rpartition(":")[0].strip("[]"),
             "webui_url": flags.webui_url,
             "mesos_role": flags.mesos_role,
             "task_launch_timeout": flags.task_launch_timeout,

@@ -10,6 +10,7 @@ from aiohttp import web
 
 from mesosctl.marathon_model import App, InvalidJson, PortMapping, Violation
 from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.marathon.api.context import Context, answer, body, deployed, flag, long_answer
 from mesosctl.runtime.marathon.api.conventions import wants_text
 from mesosctl.runtime.marathon.api.errors import ApiError
@@ -98,8 +99,8 @@ def _end(instance: Instance, index: int) -> str | None:
     if task is None or agent is None or index >= len(task.ports):
         return None
     if (host_port := task.ports[index]) is not None:
-        return f"{agent.host}:{host_port}"
+        return address_text(agent.host, host_port)
     port = instance.app.ports[index]
     if isinstance(port, PortMapping) and task.addresses:
-        return f"{task.addresses[0]}:{port.containerPort}"
+        return address_text(task.addresses[0], port.containerPort)
     return None

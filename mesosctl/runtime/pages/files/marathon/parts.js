@@ -49,7 +49,7 @@ export function sandboxLinks(info, agent, executor, id, log = "stdout") {
 
 /** A port on a host: a link unless it is UDP only. */
 export function portLink(host, port, label, protocols = "tcp") {
-  const place = `${host}:${port}`;
+  const place = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
   return h("span", { class: "port" }, label ? `${label} ` : null, protocols.includes("tcp") ? outward(`http://${place}`, String(port), place) : `${port}/udp`);
 }
 
