@@ -16,6 +16,10 @@ ssh:
   user: root
   # Port of sshd. (1-65535)
   port: 22
+  # Where this machine reaches a host, if not at its `address`: a public address, a forwarded port or
+  # an alias.
+  # For instance: 203.0.113.10:2201
+  address: null
   # Private key file; without one the SSH agent, the cluster's own key and the user's default keys are
   # tried.
   # For instance: ~/.ssh/id_ed25519

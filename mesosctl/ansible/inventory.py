@@ -17,7 +17,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.settings.secrets import resolve
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint
+from mesosctl.transport.endpoint import Endpoints, SshEndpoint, destination
 from mesosctl.transport.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS}
@@ -54,7 +54,7 @@ class AnsibleInventory:
         """A host's connection variables. Raises MesosctlError."""
         ssh, endpoint = host.ssh, self._endpoints.of(host)
         found: dict[str, Any] = {
-            "ansible_host": host.address,
+            "ansible_host": destination(host)[0],
             "ansible_port": endpoint.port,
             "ansible_user": endpoint.user,
             "ansible_ssh_common_args": shlex.join(self._options(host, endpoint)),
@@ -75,7 +75,7 @@ class AnsibleInventory:
         endpoint = self._endpoints.of(host)
         key = host.ssh.key or (self._state.operator_key if self._state.operator_key.exists() else None)
         options = [*self._options(host, endpoint), *(["-i", str(key)] if key else [])]
-        return ["ssh", *options, "-l", endpoint.user, "-p", str(endpoint.port), host.address]
+        return ["ssh", *options, "-l", endpoint.user, "-p", str(endpoint.port), destination(host)[0]]
 
     def write_known_hosts(self) -> None:
         """Write the file `known_hosts`. Raises MesosctlError."""

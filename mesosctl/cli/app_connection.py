@@ -141,7 +141,7 @@ class Site:
 
     @functools.cached_property
     def _forwarder(self) -> Forwarder | None:
-        if not (self._via_ssh and self.cluster):
+        if not self.cluster or not (self._via_ssh or any(host.ssh.address for host in self.cluster.hosts)):
             return None
         from mesosctl.model import Role
         from mesosctl.transport.ssh import Forwarder

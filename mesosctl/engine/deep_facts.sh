@@ -81,6 +81,15 @@ if [ "$docker" = 1 ]; then
 ${_data:-/var/lib/docker}"
 fi
 printf '%s\n' "$data_folders" | room
+printf '%s\n' /etc /usr /usr/local /opt "$data_folders" | while read -r _directory; do
+	_path=$_directory
+	while [ -n "$_path" ] && [ ! -d "$_path" ]; do _path=${_path%/*}; done
+	# of file systems that are mounted over each other, the last is visible
+	_mount=$(timeout 10 findmnt --raw --noheadings --output OPTIONS,TARGET --target "${_path:-/}" 2>/dev/null)
+	[ -z "$_mount" ] || tell mount "${_mount##*"$nl"} $_directory"
+done
+if [ -n "${SUDO_USER:-}" ] && timeout 10 sudo -n -l -U "$SUDO_USER" 2>/dev/null | tr ', ' '[\n*]' |
+	grep -xE '!?log_(input|stdin)|(NO)?LOG_INPUT:' | tail -n 1 | grep -qi '^log'; then tell sudo_logs_input 1; fi
 if [ -f "$L" ]; then tell held "$(cat "$L")"; fi
 if command -v systemd-detect-virt >/dev/null; then tell container "$(systemd-detect-virt --container)"; fi
 if [ -d /run/systemd/system ]; then

@@ -17,7 +17,7 @@ from mesosctl import facts
 from mesosctl.engine import deep_facts
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
-from mesosctl.facts import Facts, ListeningPort, docker, mesos, ssh, zookeeper
+from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, ssh, zookeeper
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
@@ -26,7 +26,7 @@ from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 
-TOPICS = {"docker": docker, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos}
+TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos}
 """Each is a module and a program of the package `facts`."""
 
 
@@ -112,6 +112,8 @@ class FactsReader(PrintedValues):
             cpus=int(self.first("cpus") or 1),
             memory_mb=int(self.first("memory") or 0) // 1024,
             disk_free_mb={path: int(free) // 1024 for free, path in self.pairs("disk")},
+            mounts=dict(_mount(value) for value in self.all("mount")),
+            sudo_logs_input=bool(self.first("sudo_logs_input")),
             clock=self._clock,
             time_synchronised={"yes": True, "no": False}.get(self.first("synchronised")),
             pythons=tuple(dict.fromkeys((path, text.removeprefix("Python ")) for path, text in self.pairs("python"))),
@@ -141,6 +143,7 @@ class FactsReader(PrintedValues):
             running=frozenset(self.all("running")),
             offline=bool(self.first("offline")),
             docker_engine=docker.read(self),
+            network=network.read(self),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
@@ -167,6 +170,12 @@ def _listener(value: str) -> ListeningPort:
     process = re.search(r'"([^"]*)",pid=(\d+)', users)
     name, pid = (process[1], int(process[2])) if process else ("", 0)
     return ListeningPort(int(port), address.strip("[]"), name, pid)
+
+
+def _mount(value: str) -> tuple[str, Mount]:
+    """`OPTIONS POINT DIRECTORY` of deep_facts.sh."""
+    options, point, directory = value.split(" ", 2)
+    return directory, Mount(point, frozenset(options.split(",")))
 
 
 def _knock(value: str) -> tuple[tuple[str, int], str]:

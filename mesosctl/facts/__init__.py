@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import MesosFacts
+from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 
@@ -31,6 +32,14 @@ class ListeningPort:
     address: str
     process: str
     pid: int
+
+
+@dataclass(frozen=True, slots=True)
+class Mount:
+    """A mounted file system."""
+
+    point: str
+    options: frozenset[str]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,6 +68,10 @@ class Facts:
     memory_mb: int = 0
     disk_free_mb: Mapping[str, int] = field(default_factory=dict)
     """Free space at /, /var and /usr."""
+    mounts: Mapping[str, Mount] = field(default_factory=dict)
+    """The file systems of the directories that mesosctl and the services write to, by directory."""
+    sudo_logs_input: bool = False
+    """sudo records what the login sends to root's programs."""
     clock: float = 0.0
     """Seconds that the host's clock is ahead of the controller's, within half a round trip."""
     time_synchronised: bool | None = None
@@ -110,6 +123,7 @@ class Facts:
     offline: bool = False
     """It was installed from a bundle, because it reaches no package source."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
+    network: NetworkFacts = field(default_factory=NetworkFacts)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

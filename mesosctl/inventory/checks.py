@@ -27,6 +27,8 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         return
     _names(cluster, reader)
     _addresses(cluster, reader)
+    _ssh_addresses(cluster, reader)
+    _ipv6(cluster, reader)
     _lost_hosts(cluster, reader)
     _root(cluster, reader)
     _missing_roles(cluster, reader)
@@ -72,6 +74,32 @@ def _addresses(cluster: Cluster, reader: SettingsReader) -> None:
             + ("" if same else "; only their SSH ports differ"),
             involved=(("hosts", first.name, "address"), ("hosts", host.name, "ssh", "port")),
             severity=Severity.ERROR if same else Severity.WARNING,
+        )
+
+
+def _ssh_addresses(cluster: Cluster, reader: SettingsReader) -> None:
+    seen: dict[tuple[object, ...], Host] = {}
+    for host in cluster.hosts:
+        ssh = host.ssh
+        first = seen.setdefault(((ssh.address or host.address).lower(), ssh.port, ssh.jump, ssh.config), host)
+        if first.address.lower() != host.address.lower():
+            reader.complain(
+                ("hosts", host.name, "ssh", "address"),
+                f"SSH would reach `{host.name}` and `{first.name}` at the same place, {ssh.address or host.address}",
+                involved=(("ssh", "address"), ("hosts", first.name, "ssh", "address")),
+                expected="an ssh.address of its own for each host",
+            )
+
+
+def _ipv6(cluster: Cluster, reader: SettingsReader) -> None:
+    hosts = [host for host in cluster.hosts if ":" in host.address and host.roles & {Role.MASTER, Role.AGENT}]
+    if hosts and cluster.distribution != "bundled":
+        reader.complain(
+            ("hosts", hosts[0].name, "address"),
+            "masters and agents of Apache Mesos and Clusterd listen only on IPv4 addresses",
+            involved=(("distribution",),),
+            expected="an IPv4 address, or the bundled runtime",
+            severity=Severity.WARNING,
         )
 
 

@@ -34,6 +34,12 @@ SSH = Section(
     Key("user", form.LOGIN, "Login name.", common=True),
     Key("port", form.PORT, "Port of sshd."),
     Key(
+        "address",
+        form.SSH_ADDRESS,
+        "Where this machine reaches a host, if not at its `address`: a public address, a forwarded port or an alias.",
+        example="203.0.113.10:2201",
+    ),
+    Key(
         "key",
         form.FILE,
         "Private key file; without one the SSH agent, the cluster's own key and the user's default keys are tried.",

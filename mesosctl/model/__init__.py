@@ -72,6 +72,8 @@ class Secret:
 class Ssh:
     """How to reach a host, and to become root there."""
 
+    address: str | None = None
+    """`host[:port]` at which the control machine reaches sshd; None: the host's `address`, and `port`."""
     user: str = "root"
     port: int = 22
     key: Path | None = None
@@ -170,6 +172,11 @@ class Proxy:
     @property
     def configured(self) -> bool:
         return bool(self.http or self.https or self.ftp)
+
+    @property
+    def servers(self) -> tuple[str, ...]:
+        """The names or addresses of the proxies."""
+        return tuple(url.host for url in (self.http, self.https, self.ftp) if url)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -141,6 +141,18 @@ def jump(text: str) -> str:
     return ",".join(hop.strip() for hop in text.split(","))
 
 
+def ssh_address(text: str) -> str:
+    """`host[:port]`, where the host may be any alias of an OpenSSH configuration."""
+    if text.count(":") > 1 and not text.startswith("["):
+        return ip_address(text)
+    match = re.fullmatch(r"(?:\[([^\]]+)\]|\w[\w.-]*)(?::([0-9]{1,5}))?", text, re.ASCII)
+    if not match or not 1 <= int(match[2] or 22) <= 65535:
+        raise Wrong("the user belongs in ssh.user" if "@" in text else "")
+    if match[1]:
+        ip_address(match[1])
+    return text
+
+
 def http_url(text: str) -> str:
     """An http(s) address, without a slash at its end."""
     match = re.fullmatch(r"https?://([^/\s@?#]+)(/[^\s?#]*)?", text)
@@ -369,6 +381,7 @@ TARBALL = TarballFile()
 SHA256 = Text("64 hexadecimal digits", parse=sha256)
 HOST_KEY = Text("a public key such as `ssh-ed25519 AAAA…`", parse=host_key)
 JUMP = Text("[USER@]HOST[:PORT], several with commas", parse=jump)
+SSH_ADDRESS = Text("HOST[:PORT], or an alias of ~/.ssh/config", parse=ssh_address)
 COMMAND_WORD = Text("a four-letter word of ZooKeeper, or *", r"[a-z]{4}|\*")
 ATTRIBUTE = Text("a name of letters, digits, `.`, `_` and `-`", r"[A-Za-z0-9][A-Za-z0-9._-]*")
 RESOURCE = Text("a name such as cpus, mem, disk, gpus, ports", r"[A-Za-z][A-Za-z0-9_.-]*(\([A-Za-z0-9_./-]+\))?")

@@ -65,7 +65,8 @@ def describe(hosts: Sequence[Read], name: str | None) -> tuple[Draft, list[Other
         for role, settings in programs.items():
             found[role][chosen] = settings
         draft.hosts[chosen] = _host(host, programs, draft)
-        if ssh := own_login(host.target, user, port):
+        reached_at = {} if draft.hosts[chosen]["address"] == host.target.address else {"address": host.target.address}
+        if ssh := {**reached_at, **own_login(host.target, user, port)}:
             draft.hosts[chosen]["ssh"] = ssh
     if not surveys:
         raise MesosctlError(

@@ -65,10 +65,11 @@ class Endpoints:
 
     def of(self, host: Host) -> SshEndpoint:
         """The endpoint of a host, with its bastions. Raises MesosctlError for an unreadable OpenSSH configuration."""
-        found = self._settings(host.address, host.ssh, host.name)
+        address, ssh = destination(host)
+        found = self._settings(address, ssh, host.name)
         return self._endpoint(
             host.name,
-            host.ssh,
+            ssh,
             found,
             name=host.name,
             host_keys=host.host_keys,
@@ -94,9 +95,12 @@ class Endpoints:
         address, port = _split_port(location)
         places = _places(self._cluster)
         listed = places.get(address) or places.get((address, port or 22))
-        base = listed.ssh if listed else replace(host.ssh, port=22, jump=None, password=None)
+        base = replace(host.ssh, port=22, jump=None, password=None)
+        if listed:
+            port = None if listed.ssh.address and port == listed.ssh.port else port
+            address, base = destination(listed)
         ssh = replace(base, user=user or base.user, port=port or base.port)
-        found = self._settings(listed.address if listed else address, ssh, host.name)
+        found = self._settings(address, ssh, host.name)
         if behind is None and base.jump is None and found.proxy_jump:
             # The first of a chain may have bastions of its own; ProxyJump below `Host *` names the chain itself again.
             others = [each for each in found.proxy_jump.split(",") if _address(each.strip()) not in passed]
@@ -169,6 +173,12 @@ class Endpoints:
             return self._configurations[path]
 
 
+def destination(host: Host) -> tuple[str, Ssh]:
+    """The name by which the control machine calls a host, as it would be given to `ssh`, and the settings for it."""
+    address, port = _split_port(host.ssh.address or host.address)
+    return address, replace(host.ssh, port=port) if port else host.ssh
+
+
 @once_per_cluster
 def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
     """The hosts by name, and by address and SSH port; the first one if several share these."""
@@ -176,6 +186,8 @@ def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
     for host in cluster.hosts:
         found.setdefault(host.name, host)
         found.setdefault((host.address, host.ssh.port), host)
+        address, ssh = destination(host)
+        found.setdefault((address, ssh.port), host)
     return found
 
 

@@ -18,7 +18,7 @@ from mesosctl.model.known_hosts import KnownHosts, known_name
 from mesosctl.model.state import ClusterState
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.transport import TransportError
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint
+from mesosctl.transport.endpoint import Endpoints, SshEndpoint, destination
 from mesosctl.transport.host_keys import INVENTORY, HostKey, Stored, TrustedKeys, judge
 from mesosctl.transport.ssh import SshTransport
 
@@ -99,10 +99,11 @@ class _Scanner:
         try:
             self.transport.show_key(host, lambda endpoint, stored, key: self._met(host, endpoint, stored, key))
         except TransportError as error:
+            address, ssh = destination(host)
             return HostKeyScan(
                 host=host.name,
-                address=host.address,
-                port=host.ssh.port,
+                address=address,
+                port=ssh.port,
                 names=(),
                 state=State.UNREACHABLE,
                 problem=error,

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import time
 from dataclasses import replace
+from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +18,9 @@ from mesosctl import engine
 from mesosctl.engine import deep_facts
 from mesosctl.engine.deep_facts import data_folders, program
 from mesosctl.engine.gather import FactsReader
-from mesosctl.facts import Facts, ListeningPort, assumed
+from mesosctl.facts import Facts, ListeningPort, Mount, assumed
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
 from mesosctl.inspection.check.host import java_release
@@ -121,11 +124,23 @@ OTHER_ID = ZooKeeperFacts(
     settings={"dataDir": "/var/lib/zookeeper"},
     directories={"/var/lib/zookeeper": DataDirectory(path="/var/lib/zookeeper", snapshots=True, myid="7")},
 )
+NOEXEC = Mount("/srv", frozenset({"rw", "noexec"}))
+BRIDGED = {
+    "docker_engine": DockerFacts(running=True),
+    "network": NetworkFacts(routes=(IpRoute(IPv4Network("10.0.0.0/16"), "docker0", True),)),
+}
 
 TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
     # check, host, facts that differ, severity, what the message says
     ("lock", "m1", {"lock": f"R1 C {EXPIRES} 1 ann@box"}, CheckSeverity.WARNING, "ann@box works on it"),
     ("lock", "m1", {"lock": "R1 C 1000 1 ann@box"}, CheckSeverity.OK, "expired"),
+    ("address", "m1", {"network": NetworkFacts(addresses=("10.9.0.1",))}, CheckSeverity.ERROR, "it has 10.9.0.1"),
+    ("docker-network", "a1", BRIDGED, CheckSeverity.ERROR, "m1 (10.0.0.1)"),
+    ("mounts", "m1", {"mounts": {"/usr": Mount("/usr", frozenset({"ro"}))}}, CheckSeverity.ERROR, "read-only"),
+    ("mounts", "a1", {"mounts": {"/opt": NOEXEC}}, CheckSeverity.ERROR, "installed in /opt"),
+    ("mounts", "a1", {"mounts": {"/var/lib/mesos/agent": NOEXEC}}, CheckSeverity.WARNING, "status 126"),
+    ("mounts", "m1", {"mounts": {"/var/lib/mesos": NOEXEC}}, CheckSeverity.OK, "writable"),
+    ("sudo", "m1", {"sudo_logs_input": True}, CheckSeverity.WARNING, "log_input"),
     ("os", "m1", {"family": "", "os_id": "arch"}, CheckSeverity.ERROR, "arch"),
     ("os", "m1", {"package_manager": ""}, CheckSeverity.ERROR, "no apt, dnf or yum"),
     ("python", "a1", {"pythons": ()}, CheckSeverity.WARNING, "no python3.11 yet"),
@@ -215,7 +230,7 @@ def test_findings_follow_from_facts(
 
 def test_every_check_has_a_case_that_is_not_in_order() -> None:
     tried = {check for check, _, _, severity, _ in TABLE if severity is not CheckSeverity.OK}
-    assert tried == {check.id for check in CHECKS} - {"ssh", "sudo", "docker", *OF_THE_CLUSTER}
+    assert tried == {check.id for check in CHECKS} - {"ssh", "docker", *OF_THE_CLUSTER}
 
 
 class TestSafety:

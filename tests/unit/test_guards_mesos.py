@@ -393,6 +393,11 @@ def test_another_ensemble_has_none_of_the_data() -> None:
     data = {"/d": DataDirectory(path="/d", commits=True)}
     renamed = facts | {"n1": replace(NEW, zookeeper=ZooKeeperFacts(directories=data))}
     assert "zookeeper-replaced" not in ids(made, renamed), "they are the same servers under other addresses"
+    former = {"dataDir": "/d", "server.1": f"{old.hosts[0].address}:2888:3888"}
+    for myid, is_refused in (("1", False), ("2", True)):
+        unused = ZooKeeperFacts(settings=former, directories={"/d": DataDirectory(path="/d", myid=myid)})
+        corrected = facts | {"n1": replace(NEW, zookeeper=unused)}
+        assert ("zookeeper-replaced" in ids(made, corrected)) is is_refused, "only its address was wrong"
 
 
 def test_another_login_for_zookeeper() -> None:

@@ -46,6 +46,7 @@ CHECKS: tuple[Check, ...] = (
     Check("docker", "Docker is installed or will be, if an agent runs Docker containers."),
     Check("memory", "There is enough memory for the host's roles."),
     Check("disk", "There is enough disk space for packages, data and logs."),
+    Check("mounts", "The file systems that mesosctl writes to are writable, and let programs run."),
     Check("cgroups", "The kernel has control groups, if the host runs an agent."),
     Check("selinux", "SELinux is in the mode that the inventory declares.", repairable=True),
     Check("clock-skew", "The clock is within `time.max_skew` seconds of the median of all hosts."),
@@ -55,6 +56,8 @@ CHECKS: tuple[Check, ...] = (
         "The names of the hosts that this one connects to resolve to the inventory's addresses.",
         repairable=True,
     ),
+    Check("address", "The inventory's `address` is one of the host's own."),
+    Check("docker-network", "Docker's networks do not hide other hosts or the proxy from an agent."),
     Check("ports", "The ports that the host's roles need are free, or used by the cluster's own services."),
     Check("node-ports", "The host can connect to the services on the other hosts; no firewall blocks them."),
     Check("package-source", "Packages can be downloaded, through the declared proxy if there is one."),
@@ -188,10 +191,19 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
 
 
 def _host(view: HostView) -> Iterator[CheckResult]:
-    from mesosctl.inspection.check import host, network
+    from mesosctl.inspection.check import addresses, host, mounts, network
 
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
-    yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
+    if view.facts.sudo_logs_input:
+        yield view.warning(
+            "sudo",
+            "sudo records its input (log_input), so the keys and passwords that mesosctl sends end up in its log",
+            f"add `Defaults:{ssh.user} !log_input` to sudoers, or protect that log (/var/log/sudo-io) like the keys",
+        )
+    else:
+        yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
     yield from host.findings(view)
+    yield from mounts.findings(view)
+    yield from addresses.findings(view)
     yield from network.findings(view)

@@ -11,7 +11,7 @@ from mesosctl.tasks import safety_checks
 
 ID = "safety"
 
-REPORTED = {"mesos-python": "python"}
+REPORTED = {"host-address": "address", "docker-bridge": "docker-network", "mesos-python": "python"}
 """Refusals by id that repeat an error of another check."""
 
 

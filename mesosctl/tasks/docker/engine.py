@@ -10,6 +10,7 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
+from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.docker.repository import origin, own_package, source
 from mesosctl.tasks.proxy.url import environment
 from mesosctl.templates.filters import sh
@@ -20,7 +21,7 @@ TITLE = "Docker engine"
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.AGENT) or source(cluster, facts) == "none":
         return []
-    found: list[Resource] = []
+    found = bridge.resources(cluster, facts)
     if text := found_engine(cluster, facts):
         found.append(Command(name="Docker engine that is there", check=f"echo {sh(f'note: {text}')}", apply=":"))
     names = packages(origin(cluster, facts), facts)

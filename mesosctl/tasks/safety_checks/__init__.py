@@ -14,6 +14,7 @@ from mesosctl.tasks.safety_checks import (
     docker,
     marathon,
     mesos,
+    network,
     packages,
     reset,
     software,
@@ -29,6 +30,7 @@ __all__ = ["Refusal", "refusals", "reset"]
 
 CHECKS = (
     software,
+    network,
     packages,
     docker,
     zookeeper,

@@ -19,6 +19,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         return
     before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
     known = {name for host in cluster.hosts for name in (host.name, bracketed(host.address))}
+    known |= {address for host in members if host.name in facts for address in _former_address(facts[host.name])}
     have_data = any(_has_data(facts[host.name]) for host in members if host.name in facts)
     if known.isdisjoint(before) and not have_data:
         yield Refusal(
@@ -53,6 +54,13 @@ def _way(cluster: Cluster) -> str:
         f"{cluster.marathon.zk_path} (`setAcl -R` of ZooKeeper's zkCli.sh, logged in with the old one), "
         "then accept this"
     )
+
+
+def _former_address(facts: Facts) -> list[str]:
+    """The address under which a host is configured as a server. With another address it is still that server."""
+    server = facts.zookeeper
+    own_id = server.directory(server.data_dir).myid
+    return [peer.address for number, peer in server.peers.items() if str(number) == own_id]
 
 
 def _has_data(its: Facts) -> bool:

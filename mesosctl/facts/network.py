@@ -1,0 +1,92 @@
+"""Facts about the addresses and routes of a host. `facts/network.sh` collects them."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network
+from typing import NamedTuple
+
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.once import once_per_cluster
+
+
+class IpRoute(NamedTuple):
+    network: IPv4Network
+    device: str
+    direct: bool
+    """The network is on the link, not behind a gateway."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NetworkFacts:
+    """Facts about the addresses and routes of a host. The routes and what follows them are only collected for Docker's
+    bridge: on agents, before the engine starts and in the preflight check."""
+
+    addresses: tuple[str, ...] = ()
+    """Its IP addresses; only the declared one if the login arrived there, and none without the program `ip`."""
+    resolved: tuple[str, ...] | None = None
+    """The addresses that the host finds for its `address`; None if that is not a name."""
+    routes: tuple[IpRoute, ...] = ()
+    """Without the default route."""
+    peers: tuple[IPv4Address, ...] = ()
+    """Addresses that only the host knows: of the servers and proxies that the inventory gives by name and, before the
+    engine starts, of its name servers and open connections."""
+    daemon_json: str | None = None
+    """The settings of an engine that is not running; None without that file."""
+    bridge_flags: bool = False
+    """The command line of that engine may configure the bridge."""
+
+
+def variables(cluster: Cluster, host: Host) -> dict[str, str]:
+    """The shell variables that `facts/network.sh` reads."""
+    bridged = host.has(Role.AGENT) and cluster.docker.source != "none"
+    return {
+        "own_address": host.address,
+        "own_name": host.address if _is_name(host.address) else "",
+        "bridged": "1" if bridged else "",
+        "peer_names": _peer_names(cluster) if bridged else "",
+    }
+
+
+@once_per_cluster
+def _peer_names(cluster: Cluster) -> str:
+    servers = [host.address for host in cluster.hosts if host.roles != {Role.AGENT}]
+    return " ".join(dict.fromkeys(filter(_is_name, [*servers, *cluster.proxy.servers])))
+
+
+def _is_name(address: str) -> bool:
+    return ":" not in address and not re.fullmatch(r"[\d.]+", address)
+
+
+def read(answer: PrintedValues) -> NetworkFacts:
+    """The facts in a host's answer."""
+    settings = answer.all("daemon_json")
+    return NetworkFacts(
+        addresses=tuple(address.strip() for address in answer.all("address")),
+        resolved=next((tuple(addresses.split()) for _, addresses in answer.pairs("resolved")), None),
+        routes=tuple(_routes(answer.all("route"))),
+        peers=tuple(dict.fromkeys(filter(None, map(ipv4, answer.all("peer"))))),
+        daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
+        bridge_flags=bool(answer.first("bridge_flags")),
+    )
+
+
+def ipv4(text: str) -> IPv4Address | None:
+    """The IPv4 address that a text is, also as `ss` prints it for a socket of both families."""
+    try:
+        return IPv4Address(text.strip().strip("[]").removeprefix("::ffff:"))
+    except ValueError:
+        return None
+
+
+def _routes(lines: list[str]) -> Iterator[IpRoute]:
+    for line in lines:
+        device = re.search(r" dev (\S+)", line)
+        with suppress(ValueError):  # default, blackhole, nexthop …
+            network = IPv4Network(line.partition(" ")[0])
+            yield IpRoute(network, device[1] if device else "", bool(device) and " via " not in line)

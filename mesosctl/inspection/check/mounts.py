@@ -1,0 +1,40 @@
+"""Checks that a host's file systems let mesosctl write, and programs run."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.model import Role
+from mesosctl.tasks.mesos.python import runs_bundled
+
+
+def findings(view: HostView) -> Iterator[CheckResult]:
+    """The results for one host."""
+    yield from list(_problems(view)) or [view.ok("mounts", "writable, and programs can run")]
+
+
+def _problems(view: HostView) -> Iterator[CheckResult]:
+    mounts = view.facts.mounts
+    for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
+        # Some sites make /usr writable only for installations, and their cluster runs well.
+        report = view.warning if view.facts.enabled and point in ("/usr", "/usr/local", "/opt") else view.error
+        message = f"{point} is mounted read-only, and bootstrap has to write there"
+        yield report("mounts", message, f"mount -o remount,rw {point}")
+    noexec = {path: mount.point for path, mount in mounts.items() if "noexec" in mount.options}
+    programs = ["/usr/local", *(["/opt"] if runs_bundled(view.cluster, view.host, view.facts) else [])]
+    for path in (path for path in programs if path in noexec):
+        message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
+        yield view.error("mounts", message, _allow(noexec[path]))
+    work_dir = view.cluster.mesos.agent.work_dir
+    if view.host.has(Role.AGENT) and work_dir in noexec:
+        yield view.warning(
+            "mounts",
+            f"{noexec[work_dir]} is mounted with noexec: programs that tasks fetch into {work_dir} will end with "
+            "status 126",
+            f"{_allow(noexec[work_dir])}; or set mesos.agent.work_dir to another file system",
+        )
+
+
+def _allow(point: str) -> str:
+    return f"mount -o remount,exec {point}, and remove noexec from its line in /etc/fstab"

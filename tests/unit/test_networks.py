@@ -1,0 +1,161 @@
+"""A host's address for its peers and for SSH, IPv6, and the network of Docker's bridge."""
+
+from __future__ import annotations
+
+import json
+import socket
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl import tasks
+from mesosctl.ansible.inventory import AnsibleInventory
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts, assumed, network
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.types import File
+from mesosctl.runtime.agent import own_executors
+from mesosctl.tasks import safety_checks
+from mesosctl.tasks.docker import bridge
+from mesosctl.transport.endpoint import Endpoints
+
+LINK = "route 10.0.0.0/24 dev eth0 proto kernel scope link"
+
+
+def loaded(folder: Path, *hosts: str, more: str = "") -> Cluster:
+    path = folder / "inventory.yaml"
+    lines = [f"  h{number}: {{roles: [master, agent], {keys}}}" for number, keys in enumerate(hosts, 1)]
+    lines[1:] = [line.replace("master, ", "") for line in lines[1:]]
+    path.write_text("\n".join(["name: test", more, "hosts:", *lines, ""]))
+    return load_inventory(path)
+
+
+def told(*lines: str, running: bool = False, daemon_json: str | None = None) -> Facts:
+    """The facts of a host whose program has printed these lines."""
+    answer = PrintedValues("n")
+    for line in ("address 127.0.0.1", "address 10.0.0.2", "route default via 10.0.0.1 dev eth0", *lines):
+        answer.line(f"n {line}")
+    facts = replace(network.read(answer), daemon_json=daemon_json)
+    return replace(assumed("debian"), network=facts, docker_engine=DockerFacts(running=running))
+
+
+def agent_of(master: str, own: str = "10.0.0.2") -> Cluster:
+    hosts = (
+        Host(name="m", address=master, roles=frozenset({Role.MASTER})),
+        Host(name="a", address=own, roles=frozenset({Role.AGENT})),
+    )
+    return Cluster(name="c", hosts=hosts, path=Path("inventory.yaml"), state_dir=Path("state"))
+
+
+def refused(cluster: Cluster, facts: Facts) -> list[str]:
+    return [refusal.id for refusal in safety_checks.network.refusals(cluster, {"a": facts})]
+
+
+@pytest.mark.parametrize(
+    ("given", "name", "reached"),
+    [
+        ("203.0.113.5", "203.0.113.5", ("203.0.113.5", 22)),
+        ("203.0.113.5:2201", "203.0.113.5", ("203.0.113.5", 2201)),
+        ("[2001:db8::5]:2201", "2001:db8::5", ("2001:db8::5", 2201)),
+        ("2001:db8::5", "2001:db8::5", ("2001:db8::5", 22)),
+        ("prod_m1", "prod_m1", ("192.0.2.9", 2022)),
+    ],
+)
+def test_ssh_address_counts_for_the_control_machine_alone(
+    tmp_path: Path, given: str, name: str, reached: tuple[str, int]
+) -> None:
+    (tmp_path / "config").write_text("Host prod_m1\n  HostName 192.0.2.9\n  Port 2022\n")
+    hosts = (f'address: 10.0.0.1, ssh: {{address: "{given}"}}', "address: 10.0.0.2, ssh: {jump: h1}")
+    cluster = loaded(tmp_path, *hosts, more="ssh: {config: config}")
+    first, second = cluster.hosts
+    for endpoint in (Endpoints(cluster).of(first), Endpoints(cluster).of(second).jump):
+        assert endpoint
+        assert (endpoint.address, endpoint.port) == reached
+    assert (first.address, first.ssh.port) == ("10.0.0.1", 22)
+    variables = AnsibleInventory(cluster).variables(first)
+    assert (variables["ansible_host"], variables["ansible_port"]) == (name, reached[1])
+
+
+def test_two_hosts_cannot_share_an_ssh_address(tmp_path: Path) -> None:
+    with pytest.raises(MesosctlError, match="at the same place"):
+        loaded(tmp_path, "address: 10.0.0.1", "address: 10.0.0.2", more="ssh: {address: 203.0.113.5}")
+
+
+@pytest.mark.parametrize(
+    ("address", "lines", "is_refused"),
+    [
+        ("10.0.0.2", [], False),
+        ("203.0.113.5", [], True),
+        ("127.0.0.2", [], False),
+        ("alias", ["resolved alias "], False),  # an agent with a name listens on all addresses
+    ],
+)
+def test_an_address_that_a_service_cannot_bind_is_refused(address: str, lines: list[str], is_refused: bool) -> None:
+    assert refused(agent_of("10.0.0.1", address), told(*lines)) == ["host-address"] * is_refused
+
+
+@pytest.mark.parametrize(("addresses", "is_refused"), [("", True), ("203.0.113.5", True), ("10.0.0.2", False)])
+def test_zookeeper_needs_a_name_that_resolves_to_its_host(addresses: str, is_refused: bool) -> None:
+    cluster = replace(agent_of(""), hosts=(Host(name="a", address="name", roles=frozenset({Role.ZOOKEEPER})),))
+    assert refused(cluster, told(f"resolved name {addresses}")) == ["host-address"] * is_refused
+
+
+@pytest.mark.parametrize(
+    ("master", "lines", "bip"),
+    [
+        ("10.0.0.1", [LINK], None),
+        ("172.17.5.5", [LINK], "172.18.0.1/16"),
+        ("172.17.5.5", ["route 172.17.5.0/24 dev eth0 scope link"], None),
+        ("172.17.5.5", ["route 172.16.0.0/12 via 10.0.0.1 dev eth0"], "192.168.0.1/20"),
+        (
+            "172.17.5.5",
+            ["route 128.0.0.0/1 via 10.0.0.1 dev tun0"],
+            "172.18.0.1/16",
+        ),
+        ("172.18.5.5", ["route 172.17.0.0/24 dev eth0 scope link"], "172.19.0.1/16"),
+        ("10.0.0.1", ["peer [::ffff:172.17.9.9]", "peer 172.18.0.53"], "172.19.0.1/16"),
+        ("172.17.5.5", ["route 172.17.0.0/16 dev docker0 scope link linkdown"], "172.18.0.1/16"),
+        ("172.17.5.5", ["bridge_flags 1"], None),
+    ],
+)
+def test_the_bridge_moves_out_of_the_way(master: str, lines: list[str], bip: str | None) -> None:
+    cluster, facts = agent_of(master), told(*lines, daemon_json='{"debug": true}')
+    written = [json.loads(item.content) for item in bridge.resources(cluster, facts) if isinstance(item, File)]
+    assert written == ([{"debug": True, "bip": bip}] if bip else [])
+    assert refused(cluster, facts) == []
+
+
+def test_the_operators_bridge_is_refused_rather_than_changed() -> None:
+    cluster, facts = agent_of("10.9.0.7"), told(LINK, daemon_json='{"bip": "10.9.0.1/24"}')
+    assert (bridge.resources(cluster, facts), refused(cluster, facts)) == ([], ["docker-bridge"])
+
+
+def test_a_running_engine_is_left_alone() -> None:
+    cluster, facts = agent_of("172.17.5.5"), told("route 172.17.0.0/16 dev docker0 scope link", running=True)
+    assert (bridge.resources(cluster, facts), refused(cluster, facts)) == ([], [])
+    assert list(bridge.hidden(cluster, facts).values()) == [["m (172.17.5.5)"]]
+
+
+@pytest.mark.parametrize("family", ["debian", "redhat"])
+def test_no_file_has_an_ipv6_address_and_a_port_without_brackets(family: str) -> None:
+    host = Host(name="h", address="fd00::a", roles=frozenset(Role), zookeeper_id=1)
+    cluster = replace(agent_of(""), hosts=(host,))
+    for stage in tasks.STAGES:
+        for resource in tasks.resources_of(stage, cluster, host, assumed(family)):
+            assert "fd00::a:" not in repr(resource), resource.id
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1", "::1"])
+def test_the_agent_finds_the_socket_of_an_executor(address: str) -> None:
+    family = socket.AF_INET6 if ":" in address else socket.AF_INET
+    try:
+        server = socket.create_server((address, 0), family=family)
+    except OSError:
+        pytest.skip("no IPv6 on loopback")
+    with server, socket.create_connection(server.getsockname()[:2]) as client:
+        inode = own_executors._inode(client.getsockname()[:2], client.getpeername()[:2])
+        assert inode == Path(f"/proc/self/fd/{client.fileno()}").stat().st_ino
