@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import secrets
 import time
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
@@ -20,6 +21,17 @@ class Status(StrEnum):
     """Skipped: an earlier resource of the host failed, or it does not apply."""
 
 
+class Action(StrEnum):
+    """What is done to a resource, where decisions depend on it. Messages are only for people."""
+
+    START = "start"
+    RESTART = "restart"
+    ENABLE = "enable"
+    PERMISSIONS = "permissions"
+    """Only the mode or the owner of a file changes."""
+    REMOVE = "remove"
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Result:
     """The result of a resource on a host."""
@@ -32,6 +44,9 @@ class Result:
     """Unified diff with masked secrets, if requested."""
     cause: str = ""
     """Id of the cause of a failure, if the program on the host knows it."""
+    actions: frozenset[Action] = frozenset()
+    subject: str = ""
+    """The name of a service, or the target of a link."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -81,9 +96,28 @@ class Report:
     def count(self, status: Status) -> int:
         return sum(host.count(status) for host in self.hosts.values())
 
+    def results(self) -> Iterator[tuple[str, Result]]:
+        """All results, each with the name of its host."""
+        for name, host in self.hosts.items():
+            yield from ((name, result) for stage in host.stages for result in stage.results)
+
+    @property
+    def failures(self) -> dict[str, HostFailure]:
+        return {name: host.failure for name, host in self.hosts.items() if host.failure}
+
     @property
     def failed(self) -> bool:
-        return self.interrupted or any(host.failure for host in self.hosts.values())
+        return self.interrupted or bool(self.failures)
+
+    def add(self, other: Report) -> None:
+        """Append the results of a later run. A host's first failure stands."""
+        self.interrupted |= other.interrupted
+        self.seconds += other.seconds
+        for name, later in other.hosts.items():
+            host = self.hosts.setdefault(name, HostReport(host=name))
+            host.stages += later.stages
+            host.failure = host.failure or later.failure
+            host.notes += [note for note in later.notes if note not in host.notes]
 
 
 def new_run_id() -> str:

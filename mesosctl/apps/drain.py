@@ -16,7 +16,7 @@ from pathlib import Path
 
 from mesosctl.apps import drain_plan, workloads
 from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.drain_plan import Move, Plan
+from mesosctl.apps.drain_plan import Move, Moves
 from mesosctl.apps.errors import Locked, Unavailable
 from mesosctl.apps.master import Agent, Master
 from mesosctl.apps.state import waiting
@@ -53,11 +53,11 @@ class Drain:
     def is_unfinished(self) -> bool:
         return self._counts_file.exists()
 
-    def plan(self, successor: str = "") -> Plan:
+    def plan(self, successor: str = "") -> Moves:
         """What a drain would do now, or once a host named `successor` has joined with the same settings."""
         return self._plan(self._read(), successor)
 
-    def run(self, confirmed: Plan, tell: Callable[[str], None]) -> None:
+    def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
         """Return once the agent has no tasks. Kills nothing without a replacement but what `confirmed` lists.
 
         Raises MesosctlError if it cannot go on. The apps then keep running.
@@ -88,15 +88,15 @@ class Drain:
     def _read(self) -> Workloads:
         return workloads.read(self._marathon) if self._marathon else {}
 
-    def _plan(self, found: Workloads, successor: str = "") -> Plan:
+    def _plan(self, found: Workloads, successor: str = "") -> Moves:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(each.hostname == successor for each in agents):
             agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
         own = self._marathon.info().get("frameworkId") if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
-        return Plan(agent, drain_plan.moves(agent, agents, found, self._original_counts(found)), others)
+        return Moves(agent, drain_plan.moves(agent, agents, found, self._original_counts(found)), others)
 
-    def _refuse_concurrent(self, plan: Plan) -> None:
+    def _refuse_concurrent(self, plan: Moves) -> None:
         """A second drain would mistake an app's temporary instance count for the original one."""
         apps = {move.app for move in plan.moves}
         for other in self._cluster.hosts:
@@ -120,7 +120,7 @@ class Drain:
                 fix = f"let it end or cancel it (mesosctl app show {ids[0]}), then {self._again}"
                 raise DeploymentError(f"{', '.join(ids)} is still being deployed after {self._timeout:g} s", fix=fix)
 
-    def _move(self, marathon: MarathonClient, plan: Plan, found: Workloads, tell: Callable[[str], None]) -> None:
+    def _move(self, marathon: MarathonClient, plan: Moves, found: Workloads, tell: Callable[[str], None]) -> None:
         moving = [move for move in plan.moves if move.replaced]
         original = self._original_counts(found) | {move.app: move.instances for move in moving}
         targets = {move.app: move.instances + len(move.replaced) for move in moving}

@@ -39,7 +39,7 @@ class Move:
 
 
 @dataclass(frozen=True, slots=True)
-class Plan:
+class Moves:
     agent: Agent
     moves: tuple[Move, ...]
     others: tuple[str, ...]
@@ -50,7 +50,7 @@ class Plan:
         """The apps, pods and frameworks that lose tasks without a replacement."""
         return {move.app for move in self.moves if move.killed} | set(self.others)
 
-    def check_against(self, confirmed: Plan, host: str, fix: str) -> None:
+    def check_against(self, confirmed: Moves, host: str, fix: str) -> None:
         """Raise MesosctlError if this plan kills tasks that the one which the operator confirmed did not list."""
         if more := sorted(self.killed - confirmed.killed):
             what = f"the plan has changed: tasks of {', '.join(more)} would be killed too; nothing was killed"

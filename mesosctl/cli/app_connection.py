@@ -5,28 +5,29 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 from click.shell_completion import CompletionItem
 
+from mesosctl.apps.apis import ClusterApis
 from mesosctl.errors import UsageError
 from mesosctl.inventory.find import find_inventory, find_marathon
 
 if TYPE_CHECKING:
-    from mesosctl.apps.client import MarathonClient
-    from mesosctl.apps.master import Master
     from mesosctl.apps.sandbox import Agents
-    from mesosctl.model import Cluster
+    from mesosctl.cli.common import RunOptions
+    from mesosctl.cli.session import Session
+    from mesosctl.model import Cluster, Host, Secret
     from mesosctl.transport.http import HttpServer, Login
-    from mesosctl.transport.ssh import Forwarder
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 COMPLETION_SECONDS = 2.0
 
 
-class Site:
+class Site(ClusterApis):
     """The selected Marathon, and the inventory if there is one. Both are created on first use."""
 
     def __init__(
@@ -37,11 +38,9 @@ class Site:
         ca_file: Path | None = None,
         via_ssh: bool = False,
     ) -> None:
-        self._url = find_marathon(url) or _dev_marathon(inventory)
+        super().__init__(None, url=find_marathon(url) or _dev_marathon(inventory), ca_file=ca_file, via_ssh=via_ssh)
         self._inventory = inventory
         self._user = user
-        self._ca_file = ca_file
-        self._via_ssh = via_ssh
 
     @functools.cached_property
     def cluster(self) -> Cluster | None:
@@ -62,21 +61,9 @@ class Site:
         return load_inventory(path, require_secrets=self._via_ssh)
 
     @functools.cached_property
-    def marathon(self) -> MarathonClient:
-        from mesosctl.apps import endpoints
-        from mesosctl.apps.client import MarathonClient
-
-        urls = [self._url] if self._url else endpoints.urls(self.cluster) if self.cluster else []
-        return MarathonClient([self._server(url, self.login) for url in urls])
-
-    @functools.cached_property
     def login(self) -> Login | None:
         """The one that --user means, or the inventory's. Raises UsageError."""
-        from mesosctl.apps import endpoints
-
-        if self._user is None:
-            return endpoints.login(self.cluster) if self.cluster else None
-        return _login(self._user, "Marathon")
+        return super().login if self._user is None else _login(self._user, "Marathon")
 
     def reachable(self, address: str) -> str:
         """A task's address `HOST:PORT` with the host's address in place of its name, which only the hosts may know."""
@@ -109,44 +96,35 @@ class Site:
 
         return Agents(connect, masters, agent_port=port)
 
-    def master(self) -> Master:
-        """The leading master of the inventory's cluster."""
-        from mesosctl.apps import endpoints
-        from mesosctl.apps.master import Master
-        from mesosctl.model import Role
+    def session(self, options: RunOptions, *, needs_ssh: bool = True) -> Session:
+        """The session of an operation that reaches the cluster's APIs as these options say. Raises UsageError."""
+        from mesosctl.cli.session import Session
 
-        login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
-        return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+        if not self.cluster:
+            raise UsageError("an inventory is needed", fix="give -i FILE instead of --marathon")
+        session = Session(self.cluster.path if needs_ssh else _without_missing_passwords(self.cluster), options)
+        login = self.login if self._user else None
+        open_apis = functools.partial(
+            ClusterApis, url=self._url, login=login, ca_file=self._ca_file, via_ssh=self._via_ssh
+        )
+        session.context = replace(session.context, open_apis=open_apis)
+        return session
 
-    def reread(self) -> None:
-        """Continue with the inventory as it is now."""
-        self.close()
-        for name in ("cluster", "marathon", "login", "_forwarder"):
-            self.__dict__.pop(name, None)
 
-    def close(self) -> None:
-        """End the connections over SSH."""
-        if forwarder := self.__dict__.get("_forwarder"):
-            forwarder.close()
+def _without_missing_passwords(cluster: Cluster) -> Cluster:
+    """For commands that can do without SSH: a password that this machine lacks is not tried."""
 
-    def _server(self, url: str, login: Login | None) -> HttpServer:
-        from mesosctl.apps import endpoints
-        from mesosctl.transport.http import HttpServer
+    def known(secret: Secret | None) -> Secret | None:
+        return secret if secret and secret.value is not None else None
 
-        if self.cluster and not self._ca_file:
-            endpoints.require_secrets(self.cluster)
-        dial = self._forwarder.dial if self._forwarder else None
-        authorities = endpoints.authorities(self.cluster)
-        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial)
+    def usable(host: Host) -> Host:
+        ssh = host.ssh
+        passwords = known(ssh.passphrase), known(ssh.password), known(ssh.sudo_password)
+        return replace(
+            host, ssh=replace(ssh, passphrase=passwords[0], password=passwords[1], sudo_password=passwords[2])
+        )
 
-    @functools.cached_property
-    def _forwarder(self) -> Forwarder | None:
-        if not self.cluster or not (self._via_ssh or any(host.ssh.address for host in self.cluster.hosts)):
-            return None
-        from mesosctl.model import Role
-        from mesosctl.transport.ssh import Forwarder
-
-        return Forwarder(self.cluster, next(iter(self.cluster.with_role(Role.MARATHON)), self.cluster.hosts[0]))
+    return replace(cluster, hosts=tuple(map(usable, cluster.hosts)))
 
 
 def _dev_marathon(inventory: str | None) -> str | None:

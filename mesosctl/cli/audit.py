@@ -9,10 +9,11 @@ import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options, table
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.cli.summary import duration, host_list
+from mesosctl.cli.summary import duration
 from mesosctl.engine.audit import from_hosts, records
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inventory.load import load_inventory
+from mesosctl.text import host_list
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -11,32 +10,23 @@ import click
 
 from mesosctl.cli import outcome
 from mesosctl.cli.backup_file import check_target, file_options, opened, save, show
-from mesosctl.cli.common import RunOptions, agree, ask_login_option, ask_sudo_option, inventory_only_option
+from mesosctl.cli.common import (
+    RunOptions,
+    ask_login_option,
+    ask_sudo_option,
+    inventory_only_option,
+    run_options_without,
+)
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
-from mesosctl.model import Cluster, Role
 from mesosctl.tasks.refusal import some
 from mesosctl.text import plural
 
 if TYPE_CHECKING:
-    from mesosctl.cli.session import Session
-    from mesosctl.engine.step import Step
-    from mesosctl.facts import Facts
-    from mesosctl.operations.backup.contents import Contents, Data
-    from mesosctl.operations.backup.trees import Lost
-    from mesosctl.operations.backup.znodes import ZooKeeper
+    from mesosctl.operations.backup.contents import Data
+    from mesosctl.operations.restore import RestorePlan
 
-LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
-STOPPED = ("marathon", "mesos-agent", "mesos-master")
-"""Services that stop for a restore."""
-BEFORE_MARATHON = ("zookeeper", "masters", "agents")
-"""Stages of `start-cluster`."""
-DECISIVE = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
-"""Roles of hosts without which nothing is restored."""
-NOT_STOPPED = (
-    "Nothing was restored: a Marathon that still runs would write its own state. Run this again, or go back with\n"
-    "mesosctl start-cluster. Remove a host that is gone for good from the inventory first."
-)
-UNFINISHED = "The restore is not finished, and Marathon stays stopped until it is. Run the same command again."
+LOSSES = ("lost-apps", "lost-settings")
+"""The ids that `restore --accept` takes."""
 
 
 @click.command(short_help="Save the cluster's data, keys and inventory in one encrypted file.")
@@ -79,13 +69,12 @@ def backup(
 @inventory_only_option
 @click.option(
     "--accept",
-    type=click.Choice([LOST_APPS, LOST_SETTINGS]),
+    type=click.Choice(LOSSES),
     multiple=True,
     help="Replace apps, or settings of the masters, that the backup does not have.",
 )
 @file_options
-@ask_login_option
-@ask_sudo_option
+@run_options_without("limit", "output")
 def restore(
     file: Path,
     inventory: Path,
@@ -93,8 +82,7 @@ def restore(
     passphrase: str | None,
     dry_run: bool,
     yes: bool,
-    ask_login: bool,
-    ask_sudo: bool,
+    options: RunOptions,
 ) -> ExitCode:
     """Put the apps and settings of the backup FILE into a cluster, and wait until the apps run.
 
@@ -105,7 +93,8 @@ def restore(
     Keys and the inventory come back with `mesosctl state import FILE`.
     """
     from mesosctl.cli.session import Session
-    from mesosctl.operations.backup import trees, znodes
+    from mesosctl.operations.backup import trees
+    from mesosctl.operations.restore import Restore, RestoreRefusal
 
     found = opened(file, passphrase)
     if found.data is None:
@@ -114,166 +103,30 @@ def restore(
             where=str(file),
             fix=f"take it over with: mesosctl state import {file}",
         )
-    session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
-    outcome.note(cluster=session.cluster.name)
-    _check_distribution(session, found.data)
-    with session.run("restore") as run:
-        run.gather()
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    check_hosts(session.cluster, run.facts)
-    with znodes.connected(session.cluster) as zookeeper:
-        present = trees.read(zookeeper, session.cluster)
-    others = trees.interrupted(present)
-    lost = trees.lost(present, found.data)
-    outcome.note(
-        resumed=others is not None,
-        lost={"apps": list(lost.apps), "settings": list(lost.settings)},
-        tasks=dict(trees.tasks(found.data)),
-        empty_volumes=list(trees.without_volumes(found.data, present)) if trees.agents(present) else [],
-    )
-    if others is None:
-        others = trees.missing(found.data, present)
-        check_lost(lost, accept, found.when)
-    else:
-        click.echo("Continues a restore that was interrupted.")
-    show(
-        f"From {file}, made on {found.when} by {found.by}, into {session.cluster.name}:", _plan(found, present, others)
-    )
-    if dry_run:
+    session, data = Session(inventory, options), found.data
+    outcome.note(cluster=session.cluster.name, tasks=dict(trees.tasks(data)))
+
+    def show_plan(plan: RestorePlan) -> None:
+        _note(plan)
+        if plan.resumed:
+            click.echo("This will continue a restore that was interrupted.")
+        show(f"From {file}, made on {found.when} by {found.by}, into {session.cluster.name}:", _plan(data, plan))
+
+    try:
+        done = session.perform(Restore(data, found.when), yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
+    except RestoreRefusal as refusal:
+        _note(refusal.plan)
+        raise
+    if not done.outcome:
         return ExitCode.CHANGES_PENDING
-    agree(f"Restore this into {session.cluster.name}?", yes)
-    return _restore(session, found.data, others)
-
-
-def _restore(session: Session, data: Data, others: list[str]) -> ExitCode:
-    """Put the data back: masters first, because only they know the agents, and so the tasks of the backup that may
-    still run.
-
-    Agents are restarted as well: if ZooKeeper lost its data, its servers refuse the connections of older clients.
-    """
-    from mesosctl.operations import services
-    from mesosctl.operations.backup import trees
-
-    cluster = session.cluster
-    stop = [step for step in services.stop_steps() if step.stage.name in STOPPED]
-    if code := _run(session, stop, NOT_STOPPED):
-        return code
-    click.echo("Writing the masters' state")
-    with _writing(session) as zookeeper:
-        trees.write_masters(zookeeper, cluster, data, others)
-    first = [step for step in services.start_steps() if step.stage.name in BEFORE_MARATHON]
-    if code := _run(session, first, UNFINISHED):
-        return code
-    click.echo("Writing Marathon's state")
-    with _writing(session) as zookeeper:
-        empty = trees.write_marathon(zookeeper, cluster, data)
-    outcome.note(empty_volumes=list(empty))
-    if empty:
-        click.echo(f"{some(empty, 'in all')}: starts with an empty volume, as its agent is not here")
-    rest = [step for step in services.start_steps() if step.stage.name not in BEFORE_MARATHON]
-    if code := _run(session, rest, "Everything is restored, but not all services run. Next: mesosctl start-cluster"):
-        return code
-    _wait(session, trees.tasks(data))
+    outcome.note(empty_volumes=list(done.outcome.empty_volumes))
     click.echo(f"Restored {plural(len(trees.apps(data)), 'app')}. Next: mesosctl app list, mesosctl verify")
     return ExitCode.OK
 
 
-@contextmanager
-def _writing(session: Session) -> Iterator[ZooKeeper]:
-    """Use ZooKeeper while the hosts are locked. If this fails early, the error says what to do."""
-    from mesosctl.operations.backup import znodes
-
-    try:
-        with session.run("restore", writes=True) as run:
-            run.gather()
-            with znodes.connected(session.cluster) as zookeeper:
-                yield zookeeper
-        if run.report.interrupted:
-            raise KeyboardInterrupt
-    except BaseException:
-        click.echo(f"\n{UNFINISHED}", err=True)
-        raise
-
-
-def _run(session: Session, steps: Sequence[Step], otherwise: str) -> ExitCode:
-    """Start or stop services. If that fails on a host with a master or Marathon, the error shows why, and `otherwise`.
-    Agents that are down are only named."""
-    from mesosctl.resources.program import APPLY
-
-    report = session.execute(steps, APPLY, action="restore", guarded=False)
-    failed = [name for name, host in report.hosts.items() if host.failure]
-    if not report.interrupted and not any(session.cluster.host(name).roles & DECISIVE for name in failed):
-        if failed:
-            click.echo(f"Goes on without {some(failed, 'hosts')}, which only run agents", err=True)
-        return ExitCode.OK
-    code = session.finish(report)
-    click.echo(f"\n{otherwise}", err=True)
-    return code
-
-
-def _wait(session: Session, wanted: Mapping[str, int]) -> None:
-    """Wait until the apps have as many running tasks as `wanted`, which are those at the time of the backup."""
-    from mesosctl.apps import endpoints
-    from mesosctl.apps.client import MarathonClient
-    from mesosctl.apps.restored import await_tasks
-    from mesosctl.transport.http import HttpServer
-    from mesosctl.transport.ssh import Forwarder
-
-    cluster = session.cluster
-    forwarder = Forwarder(cluster, cluster.with_role(Role.MARATHON)[0])
-    login, authorities = endpoints.login(cluster), endpoints.authorities(cluster)
-    servers = [
-        HttpServer(url, login=login, authorities=authorities, dial=forwarder.dial) for url in endpoints.urls(cluster)
-    ]
-    marathon = MarathonClient(servers)
-    try:
-        await_tasks(marathon, wanted, click.echo)
-    finally:
-        forwarder.close()
-
-
-def _check_distribution(session: Session, data: Data) -> None:
-    """Raises RefusedError if this Marathon could not read the backup."""
-    from mesosctl.operations.backup import trees
-
-    bundled = session.cluster.distribution == "bundled"
-    if trees.apps(data) and bundled != (trees.REGISTRY in data.marathon):
-        names = ("the bundled runtime", "Apache Marathon")
-        raise RefusedError(
-            f"the backup is of a cluster with {names[bundled]}, and this one has {names[not bundled]}",
-            fix="restore it into a cluster with the same distribution",
-        )
-
-
-def check_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Raises MesosctlError for what would otherwise show only after the services have been stopped."""
-    from mesosctl.tasks.safety_checks import zookeeper_state
-
-    if silent := [host.name for host in cluster.hosts if host.roles & DECISIVE and host.name not in facts]:
-        raise MesosctlError(
-            f"{some(silent, 'hosts')} cannot be reached; nothing was changed",
-            fix="mesosctl doctor shows why. Give up a host that is lost for good: mesosctl remove HOST --force",
-        )
-    if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
-        raise MesosctlError(
-            "the masters or Marathon log in to ZooKeeper with other credentials than this machine; nothing was changed",
-            fix="correct zookeeper.credentials; with `secure: true`, import the current state: mesosctl state import",
-        )
-
-
-def check_lost(lost: Lost, accepted: tuple[str, ...], when: str) -> None:
-    """Raises RefusedError unless the operator accepted everything that would be lost."""
-    reasons = []
-    for id, names in ((LOST_APPS, lost.apps), (LOST_SETTINGS, lost.settings)):
-        if names and id not in accepted:
-            reasons.append(f"  - {some(names, 'in all')}\n    to do it anyway: --accept {id}")
-    if reasons:
-        head = f"refused, nothing was changed. These would be lost, as the backup of {when} lacks them or has others:"
-        raise RefusedError(
-            "\n".join([head, *reasons]),
-            fix="keep them with a backup of this cluster: mesosctl backup OTHER-FILE",
-        )
+def _note(plan: RestorePlan) -> None:
+    lost = {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)}
+    outcome.note(resumed=plan.resumed, lost=lost, empty_volumes=list(plan.empty_volumes))
 
 
 def _held(data: Data) -> Iterator[str]:
@@ -290,18 +143,16 @@ def _held(data: Data) -> Iterator[str]:
         yield f"not {some(data.foreign, 'in all')} in ZooKeeper, which belongs to another login"
 
 
-def _plan(found: Contents, present: Data, others: list[str]) -> Iterator[str]:
+def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     from mesosctl.operations.backup import trees
 
-    assert found.data
-    yield from _held(found.data)
-    if kept := [name for name in trees.names(found.data) if name not in others]:
-        yield f"of these {some(kept, 'in all')} exist already and stay as they are"
-    if lost := trees.lost(present, found.data):
-        yield click.style(f"replaces {some((*lost.apps, *lost.settings), 'in all')}", fg="red")
-    yield f"{trees.tasks(found.data).total()} tasks ran; those that still run on agents of this cluster are kept"
-    if trees.agents(present) and (empty := trees.without_volumes(found.data, present)):
-        yield click.style(
-            f"{some(empty, 'in all')}: starts with an empty volume, as its agent is not here", fg="yellow"
-        )
-    yield "Marathon, masters and agents are restarted; tasks keep running"
+    yield from _held(data)
+    if kept := [name for name in trees.names(data) if name not in plan.others]:
+        yield f"of these {some(kept, 'in all')} already exist and will stay as they are"
+    if plan.lost:
+        yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
+    yield f"{trees.tasks(data).total()} tasks ran; those that still run on agents of this cluster will be kept"
+    if plan.empty_volumes:
+        empty = some(plan.empty_volumes, "in all")
+        yield click.style(f"{empty}: will start with an empty volume, as its agent is not here", fg="yellow")
+    yield "Marathon, masters and agents will restart; tasks will keep running"

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field, replace
 import click
 
 from mesosctl.cli.display import COLOURS
-from mesosctl.cli.summary import host_list
 from mesosctl.report import Report, Result, Status
+from mesosctl.text import host_list
 
 CHANGES = (Status.PENDING, Status.CHANGED)
 DIFF_COLOURS = {"+": "green", "-": "red", "@": "cyan"}

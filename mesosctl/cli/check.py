@@ -15,7 +15,6 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.apply import apply, need_terminal
 from mesosctl.cli.common import (
     RunOptions,
     bundle_option,
@@ -26,13 +25,13 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.session import Session
-from mesosctl.cli.summary import host_list
 from mesosctl.errors import ExitCode, checks_page
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
 from mesosctl.operations import removals
+from mesosctl.operations.base import StepsOperation
 from mesosctl.operations.workflow import other_members, steps_for
-from mesosctl.text import plural
+from mesosctl.text import host_list, plural
 
 COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeverity.ERROR: "red"}
 
@@ -51,17 +50,17 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     the page that explains their ids. With --fix, --dry-run only shows the repairs.
     """
     session = Session(inventory, options, bundle=bundle)
-    if fix and not (yes or dry_run):
-        need_terminal(session, "--yes, or --dry-run")
+    session.expect_question(answered=not fix or yes or dry_run)
     found, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, found)):
         if not options.for_programs:
             _show(session, found)
         question = f"Fix this on {len(_hosts(found))} hosts?"
-        report = apply(session, [step], action="check --fix", ask=question, yes=yes, dry_run=dry_run)
+        operation = StepsOperation(action="check --fix", steps=[step], question=question)
+        report = session.perform(operation, yes=yes, dry_run=dry_run).report
         if dry_run:
             return session.finish(report)
-        if report.interrupted:
+        if report and report.interrupted:
             return ExitCode.INTERRUPTED
         found, _ = _look(session)
     if options.for_programs:

@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import functools
 import sys
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass, fields
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -19,7 +18,6 @@ from mesosctl.inventory.find import find_inventory
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _META = "mesosctl.inventory"
-CONTINUE = "Completed steps stay in place. Run the command again to continue."
 
 
 def inventory_option(function: Function) -> Function:
@@ -90,6 +88,13 @@ bundle_option = click.option(
     type=click.Path(exists=True, dir_okay=False, path_type=Path),
     help="Take packages, tarballs and images from this file of `mesosctl bundle create`. Default: the inventory's.",
 )
+accept_option = click.option(
+    "--accept",
+    "accepted",
+    metavar="REFUSAL",
+    multiple=True,
+    help="Override a safety check by the id it printed. May lose data. Repeatable.",
+)
 diff_option = click.option("--diff", is_flag=True, help="Show changes to files as diffs.")
 dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change; exits with 2 if anything would."
@@ -119,18 +124,32 @@ class RunOptions:
         return self.output != "text"
 
 
+def change_options(function: Function) -> Function:
+    """Adds --dry-run, --diff and --yes; the command gets them as `dry_run`, `diff` and `yes`."""
+    return dry_run_option(diff_option(yes_option(function)))
+
+
 def run_options(function: Function) -> Function:
     """Adds the options of every command that works on hosts; the command gets them as one `options: RunOptions`."""
+    return run_options_without()(function)
 
-    @functools.wraps(function)
-    def inject(*args: Any, **kwargs: Any) -> Any:
-        given = {field.name: kwargs.pop(field.name) for field in fields(RunOptions)}
-        return function(*args, options=RunOptions(**given), **kwargs)
 
-    decorated: Any = inject
-    for option in reversed(_RUN_OPTIONS):
-        decorated = option(decorated)
-    return decorated  # type: ignore[no-any-return]
+def run_options_without(*names: str) -> Callable[[Function], Function]:
+    """`run_options` without the options for these fields: they make no sense for a command, or it has its own."""
+    options = {name: option for name, option in _RUN_OPTIONS.items() if name not in names}
+
+    def decorate(function: Function) -> Function:
+        @functools.wraps(function)
+        def inject(*args: Any, **kwargs: Any) -> Any:
+            given = {name: kwargs.pop(name) for name in options}
+            return function(*args, options=RunOptions(**given), **kwargs)
+
+        decorated: Any = inject
+        for option in reversed(options.values()):
+            decorated = option(decorated)
+        return decorated  # type: ignore[no-any-return]
+
+    return decorate
 
 
 def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
@@ -166,10 +185,10 @@ ask_sudo_option = click.option(
     "-K", "--ask-sudo-password", "ask_sudo", is_flag=True, help="Prompt for the hosts' sudo password."
 )
 
-_RUN_OPTIONS: tuple[Callable[[Any], Any], ...] = (
-    limit_option,
-    parallel_option,
-    click.option(
+_RUN_OPTIONS: dict[str, Callable[[Any], Any]] = {
+    "limit": limit_option,
+    "parallel": parallel_option,
+    "timeout": click.option(
         "--timeout",
         type=click.FloatRange(min=1),
         default=RunOptions().timeout,
@@ -177,7 +196,7 @@ _RUN_OPTIONS: tuple[Callable[[Any], Any], ...] = (
         metavar="SECONDS",
         help="Time limit of a stage on one host.",
     ),
-    click.option(
+    "step_timeout": click.option(
         "--step-timeout",
         type=click.IntRange(min=1),
         default=RunOptions().step_timeout,
@@ -185,11 +204,11 @@ _RUN_OPTIONS: tuple[Callable[[Any], Any], ...] = (
         metavar="SECONDS",
         help="Time limit of one step, such as a package installation.",
     ),
-    ask_login_option,
-    ask_sudo_option,
-    output_option,
-    click.option("-v", "--verbose", is_flag=True, help="Also list what is already up to date."),
-)
+    "ask_login": ask_login_option,
+    "ask_sudo": ask_sudo_option,
+    "output": output_option,
+    "verbose": click.option("-v", "--verbose", is_flag=True, help="Also list what is already up to date."),
+}
 
 
 def print_document(document: object, output: str) -> None:
@@ -235,16 +254,6 @@ def agree(question: str, yes: bool) -> None:
     if not sys.stdin.isatty():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix="give --yes")
     confirm(question)
-
-
-@contextmanager
-def resumable() -> Iterator[None]:
-    """For work that continues where it stopped: says so after Ctrl-C."""
-    try:
-        yield
-    except KeyboardInterrupt:
-        click.echo(f"\n{CONTINUE}", err=True)
-        raise
 
 
 def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:

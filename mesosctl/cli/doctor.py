@@ -14,11 +14,11 @@ import click
 from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
-from mesosctl.cli.summary import host_list
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import status
 from mesosctl.inspection.check import findings
 from mesosctl.inspection.doctor import Cause, diagnose, effects, installed_certificates
+from mesosctl.text import host_list
 
 
 @click.command(short_help="Find out why the cluster is not healthy.")

@@ -31,12 +31,12 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.display import echo
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.cli.summary import host_list
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log
 from mesosctl.inspection.logs import LogLine
 from mesosctl.operations.exec import EXIT_STATUS, ExecResult, execute
 from mesosctl.report import Report
+from mesosctl.text import host_list
 
 HOST_COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 

@@ -16,18 +16,25 @@ from urllib.parse import urlsplit
 
 import click
 
-from mesosctl.cli.apply import apply, change_options
-from mesosctl.cli.common import RunOptions, inventory_only_option, inventory_option, print_document, run_options
+from mesosctl.cli.common import (
+    RunOptions,
+    change_options,
+    inventory_only_option,
+    inventory_option,
+    print_document,
+    run_options,
+)
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.cli.summary import host_list
 from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection import proxy_routes, proxy_settings
 from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
 from mesosctl.inspection.proxy_settings import ToolSetting
+from mesosctl.operations.base import StepsOperation
 from mesosctl.report import Report
 from mesosctl.tasks import Stage
 from mesosctl.tasks.proxy import tools as chapter
+from mesosctl.text import host_list
 
 STEP = Step(Stage("proxy", "Proxy settings", ("proxy",)), chapter.resources)
 """The settings of every tool, and the restart of a running Docker engine that has not read its own."""
@@ -61,16 +68,8 @@ def set_(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpti
         )
     for warning in chapter.warnings(session.cluster):
         click.echo(f"warning: {warning}", err=True)
-    report = apply(
-        session,
-        [STEP],
-        action="proxy set",
-        ask="Write these proxy settings?",
-        yes=yes,
-        dry_run=dry_run,
-        diff=diff,
-    )
-    return session.finish(report)
+    operation = StepsOperation(action="proxy set", steps=[STEP], question="Write these proxy settings?")
+    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
 
 
 @proxy.command()
@@ -83,17 +82,9 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     Restarts Docker in the same way as `proxy set`.
     """
     session = Session(inventory, options)
-    report = apply(
-        session,
-        [STEP],
-        action="proxy unset",
-        ask="Restore the former proxy settings?",
-        yes=yes,
-        dry_run=dry_run,
-        diff=diff,
-        revert=True,
-    )
-    return session.finish(report)
+    question = "Restore the previous proxy settings?"
+    operation = StepsOperation(action="proxy unset", steps=[STEP], question=question, revert=True)
+    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
 
 
 @proxy.command()

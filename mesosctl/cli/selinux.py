@@ -11,12 +11,19 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.apply import apply, change_options
-from mesosctl.cli.common import RunOptions, inventory_only_option, inventory_option, print_document, run_options
+from mesosctl.cli.common import (
+    RunOptions,
+    change_options,
+    inventory_only_option,
+    inventory_option,
+    print_document,
+    run_options,
+)
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode
 from mesosctl.model import SelinuxMode
+from mesosctl.operations.base import StepsOperation
 from mesosctl.tasks import Stage
 from mesosctl.tasks import selinux as component
 
@@ -71,14 +78,7 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
     if wanted is not session.cluster.selinux:
         click.echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
-        session.cluster = replace(session.cluster, selinux=wanted)
-    report = apply(
-        session,
-        [Step(Stage("selinux", "SELinux", ("selinux",)), component.resources)],
-        action="selinux set",
-        ask=f"Set SELinux to {wanted}?",
-        yes=yes,
-        dry_run=dry_run,
-        diff=diff,
-    )
-    return session.finish(report)
+        session.context = replace(session.context, cluster=replace(session.cluster, selinux=wanted))
+    step = Step(Stage("selinux", "SELinux", ("selinux",)), component.resources)
+    operation = StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {wanted}?")
+    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)

@@ -1,41 +1,42 @@
-"""The common part of all commands that work on hosts: inventory, passwords, progress, exit code."""
+"""The common part of all commands that work on hosts: inventory, passwords, questions, progress, exit code."""
 
 from __future__ import annotations
 
+import shutil
 import sys
-from collections.abc import Collection, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
-from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli import display, outcome, summary
-from mesosctl.cli.common import RunOptions
+from mesosctl.cli import changes, display, outcome, summary
+from mesosctl.cli.common import RunOptions, confirm
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.engine.step import Step
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.load import read
-from mesosctl.model import Cluster, Host, Keys, Secret
-from mesosctl.operations import workflow
-from mesosctl.report import Report, Status
-from mesosctl.resources.program import Mode
+from mesosctl.model import Cluster, Secret
+from mesosctl.operations import runner
+from mesosctl.operations.base import Operation, P, Plan, R
+from mesosctl.operations.context import Context, Passwords
+from mesosctl.operations.events import Events
+from mesosctl.operations.workflow import IMAGES, PARTS
+from mesosctl.report import Report, ReportListener, Status
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES
-from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
     from mesosctl.operations.offline import BundleSource
-    from mesosctl.transport.ssh import SshTransport
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
 
 
-class Session:
-    """One command's work with a cluster.
+class Session(Events):
+    """One command's work with a cluster, and its screen.
 
     Reads the inventory (its warnings go to standard error), narrows it with --limit, and asks for passwords, all
     before anything is contacted. `stages` are the names that --limit may give besides hosts and roles; `bundle` is a
@@ -43,114 +44,134 @@ class Session:
     """
 
     def __init__(
-        self, inventory: Path, options: RunOptions, *, stages: Sequence[str] = (), bundle: Path | None = None
+        self, inventory: Path | Cluster, options: RunOptions, *, stages: Sequence[str] = (), bundle: Path | None = None
     ) -> None:
         self.options = options
-        cluster = load(inventory)
+        cluster = load(inventory) if isinstance(inventory, Path) else inventory
         if bundle:
             cluster = replace(cluster, bundle=bundle)
-        self.limit: Limit = parse(options.limit, cluster, stages)
-        self.cluster = with_passwords(cluster, self.limit.hosts, options)
-        self.limit = parse(options.limit, self.cluster, stages)
-        self._sources: dict[Path, BundleSource] = {}
-        self.engine_options = Options(
-            parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout
+        selected = parse(options.limit, cluster, stages).hosts
+        passwords = ask_passwords(options)
+        cluster = passwords.given_to(cluster, selected)
+        self.context = Context(
+            cluster=cluster,
+            limit=parse(options.limit, cluster, stages),
+            options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
+            events=self,
+            passwords=passwords,
         )
 
-    @cached_property
-    def transport(self) -> SshTransport:
-        """The connections of this command, made on first use; a run closes them when it ends."""
-        from mesosctl.transport.ssh import SshTransport
+    @property
+    def cluster(self) -> Cluster:
+        return self.context.cluster
 
-        return SshTransport(self.cluster)
+    @property
+    def limit(self) -> Limit:
+        return self.context.limit
 
     @property
     def source(self) -> BundleSource | None:
-        """The bundle that packages come from, None if the hosts have package sources."""
-        path = self.cluster.bundle
-        if path and path not in self._sources:
-            from mesosctl.operations.offline import BundleSource
+        return self.context.source
 
-            self._sources[path] = BundleSource(path)
-        return self._sources[path] if path else None
-
-    def execute(
+    def perform(
         self,
-        steps: Sequence[Step],
-        mode: Mode,
+        operation: Operation[P, R],
         *,
-        action: str,
-        guarded: bool = True,
+        yes: bool,
+        dry_run: bool,
+        diff: bool = False,
         accepted: Collection[str] = (),
-        quiet: bool = False,
-    ) -> Report:
-        """Take the hosts through the steps and show the progress; see `workflow.execute`.
+        show: Callable[[P], None] | None = None,
+    ) -> runner.Performed[P, R]:
+        """Perform an operation; see `runner.perform`. `show` prints its plan, by default the changes of its dry run."""
+        diffs = diff or dry_run
 
-        `quiet` is for commands whose result matters more than their progress (a plan): progress is shown on a terminal
-        only.
-        """
-        stages = [step.stage.name for step in steps]
-        with display.watch(self._title(action), self._host_names, stages, self.options, quiet=quiet) as listener:
-            report = workflow.execute(
-                self.cluster,
-                self.transport,
-                steps,
-                mode,
-                action=action,
-                hosts=self.limit.hosts,
-                listener=listener,
-                options=self.engine_options,
-                guarded=guarded,
-                accepted=accepted,
-                source=self.source,
-            )
-        outcome.add_run(report, writes=mode.write)
-        return report
+        def show_plan(plan: P) -> None:
+            if show:
+                show(plan)
+            else:
+                self.show_changes(plan, diffs=diffs)
+
+        context = replace(self.context, diff=diffs, accepted=accepted)
+        done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=show_plan)
+        if diff and done.outcome:
+            self.show_changes(Plan(steps=done.plan.steps, report=done.outcome.report), diffs=True)
+        return done
+
+    def expect_question(self, *, answered: bool, instead: str = "--yes, or --dry-run") -> None:
+        """Raise UsageError now, rather than after the plan, if the question could not be asked."""
+        if not answered and (self.options.for_programs or not sys.stdin.isatty()):
+            raise UsageError("confirmation needed, but standard input is not a terminal", fix=f"give {instead}")
+
+    def apply(
+        self,
+        operation: Operation[P, R],
+        *,
+        yes: bool,
+        dry_run: bool,
+        diff: bool = False,
+        accepted: Collection[str] = (),
+    ) -> ExitCode:
+        """Perform an operation that one report describes, and print its summary."""
+        self.expect_question(answered=yes or dry_run)
+        return self.finish(self.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
 
     @contextmanager
-    def run(self, action: str, *, writes: bool = False, transport: Transport | None = None) -> Iterator[Run]:
-        """A `Run` on the selected hosts, for commands without a workflow. Progress is shown on a terminal only.
-
-        Ctrl-C ends the body, and the run's report says `interrupted`.
-        """
-        with display.watch(self._title(action), self._host_names, [], self.options, quiet=True) as listener:
-            run = Run(
-                self.cluster,
-                transport or self.transport,
-                action=action,
-                writes=writes,
-                hosts=self.limit.hosts,
-                listener=listener,
-                options=self.engine_options,
-            )
+    def run(self, action: str) -> Iterator[Run]:
+        """A read-only `Run` on the selected hosts. Ctrl-C ends the body, and the run's report says `interrupted`."""
+        with replace(self.context, action=action).run() as run:
             try:
-                with run:
-                    yield run
+                yield run
             except KeyboardInterrupt:
                 run.report.interrupted = True
 
-    def log_in(self, action: str, transport: Transport) -> Report:
-        """Log in to all selected hosts with another transport, and do nothing else there."""
-        with self.run(action, transport=transport) as run:
-            run.on_hosts("login", run.hosts, lambda host: run.connection(host).close())
-        return run.report
-
-    def use_keys(self, keys: Keys) -> None:
-        """Use these keys of the cluster. The next run reconnects."""
-        self.cluster = replace(self.cluster, keys=keys)
-        self.__dict__.pop("transport", None)
-
-    def finish(self, report: Report) -> ExitCode:
+    def finish(self, report: Report | None) -> ExitCode:
         """Print the summary of a run, or its JSON document, and return the exit code."""
+        if not report:
+            return ExitCode.OK
         summary.show(report, self.options)
         return exit_code(report)
 
-    @property
-    def _host_names(self) -> list[str]:
-        return [host.name for host in self.limit.hosts]
+    def show_changes(self, plan: Plan, *, diffs: bool) -> None:
+        """Print the changes in the report of a plan, if it has one."""
+        if plan.report:
+            width = shutil.get_terminal_size((100, 40)).columns
+            for line in changes.lines(plan.report, _titles(plan.steps), width, diffs=diffs):
+                self.say(line)
 
-    def _title(self, action: str) -> str:
-        return f"{action} {self.cluster.name}"
+    def watch(
+        self, title: str, hosts: Sequence[str], stages: Sequence[str], *, quiet: bool
+    ) -> AbstractContextManager[ReportListener]:
+        return display.watch(title, hosts, stages, self.options, quiet=quiet)
+
+    def ran(self, report: Report, *, writes: bool) -> None:
+        outcome.add_run(report, writes=writes)
+
+    def say(self, text: str) -> None:
+        """Print text for people, unless standard output is for a document that says the same."""
+        if not self.options.for_programs:
+            click.echo(text)
+
+    def warn(self, text: str) -> None:
+        click.echo(text, err=True)
+
+    def confirm(self, question: str, answer: str) -> None:
+        self.expect_question(answered=False, instead="--yes")
+        if not answer:
+            confirm(question)
+            return
+        click.echo()
+        if click.prompt(question, default="", show_default=False) != answer:
+            raise RefusedError(f"that is not {answer}; nothing was changed")
+
+
+def _titles(steps: Sequence[Step]) -> dict[str, str]:
+    return {stage.name: stage.title for stage in (PARTS, *(step.stage for step in steps), IMAGES)}
+
+
+def ask_passwords(options: RunOptions) -> Passwords:
+    login = ask_secret("login password") if options.ask_login else None
+    return Passwords(login, ask_secret("sudo password") if options.ask_sudo else None)
 
 
 def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:
@@ -180,26 +201,3 @@ def ask_secret(question: str) -> Secret:
             fix="name it in the inventory: ssh.password or ssh.sudo_password, as env:NAME or file:PATH",
         )
     return Secret("asked", click.prompt(question[0].upper() + question[1:], hide_input=True, err=True))
-
-
-def with_passwords(cluster: Cluster, hosts: Sequence[Host], options: RunOptions) -> Cluster:
-    """Prompt for passwords, and set them for hosts without one in the inventory."""
-    if not (options.ask_login or options.ask_sudo):
-        return cluster
-    login = ask_secret("login password") if options.ask_login else None
-    sudo = ask_secret("sudo password") if options.ask_sudo else None
-    chosen = {host.name for host in hosts}
-
-    def completed(host: Host) -> Host:
-        ssh = host.ssh
-        return replace(
-            host,
-            ssh=replace(
-                ssh,
-                password=ssh.password or login,
-                sudo_password=ssh.sudo_password or sudo,
-                sudo=ssh.sudo or (sudo is not None and ssh.user != "root"),
-            ),
-        )
-
-    return replace(cluster, hosts=tuple(completed(host) if host.name in chosen else host for host in cluster.hosts))

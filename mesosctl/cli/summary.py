@@ -14,19 +14,18 @@ The JSON document, the only thing on standard output then:
 
 from __future__ import annotations
 
-import re
 import shutil
 import sys
-from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 import click
 
-from mesosctl.cli.common import CONTINUE, RunOptions, print_document
+from mesosctl.cli.common import RunOptions, print_document
 from mesosctl.cli.display import COLOURS
+from mesosctl.operations.runner import CONTINUE
 from mesosctl.report import HostFailure, HostReport, Report, Status
-from mesosctl.text import plural
+from mesosctl.text import host_list, plural
 
 UNLIMITED = 100_000
 """Number of lines if the output is not a terminal."""
@@ -198,56 +197,6 @@ def _cut(found: list[str], room: int) -> list[str]:
         return found
     left = len(found) - room + 1
     return [*found[: room - 1], f"… {left} more lines; --output json has all of them"]
-
-
-def host_list(names: Iterable[str], width: int) -> str:
-    """Names of hosts in at most about `width` characters: runs of numbers are joined (h1-h3), the rest is counted."""
-    names = list(names)
-    parts = _runs(names)
-    text = ", ".join(parts)
-    if len(text) <= width:
-        return text
-    kept: list[str] = []
-    for part in parts:
-        if kept and len(", ".join([*kept, part])) > width - 16:
-            break
-        kept.append(part)
-    return f"{', '.join(kept)} … ({len(names)} hosts)"
-
-
-def versions_text(versions: Mapping[str, str]) -> str:
-    """The version that all hosts have, or which hosts have which: `0.1.0 on h1; 0.2.0 on h2, h3`."""
-    hosts: dict[str, list[str]] = {}
-    for name, version in versions.items():
-        hosts.setdefault(version, []).append(name)
-    if len(hosts) == 1:
-        return next(iter(hosts))
-    return "; ".join(f"{version} on {host_list(names, 60)}" for version, names in hosts.items())
-
-
-def _runs(names: Sequence[str]) -> list[str]:
-    runs: list[tuple[str, str, str]] = []  # first name, last name, and the part before their numbers
-    for name in names:
-        match = re.fullmatch(r"(.*?)(\d+)(\D*)", name)
-        previous = re.fullmatch(r"(.*?)(\d+)(\D*)", runs[-1][1]) if runs else None
-        if (
-            match
-            and previous
-            and match[1] == previous[1]
-            and match[3] == previous[3]
-            and _follows(previous[2], match[2])
-        ):
-            runs[-1] = (runs[-1][0], name, match[1])
-        else:
-            runs.append((name, name, ""))
-    found: list[str] = []
-    for first, last, _ in runs:
-        found.append(first if first == last else f"{first}-{last}")
-    return found
-
-
-def _follows(before: str, after: str) -> bool:
-    return int(after) == int(before) + 1 and (len(after) == len(before) or not before.startswith("0"))
 
 
 def duration(seconds: float) -> str:

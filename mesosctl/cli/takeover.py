@@ -10,8 +10,7 @@ import click
 from mesosctl.cli import summary
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.display import watch
-from mesosctl.cli.session import exit_code, with_passwords
-from mesosctl.cli.summary import host_list
+from mesosctl.cli.session import ask_passwords, exit_code
 from mesosctl.engine.run import Run
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory.initial import GivenHost, initial, refuse_existing, targets, write_new
@@ -22,6 +21,7 @@ from mesosctl.takeover import cluster as takeover
 from mesosctl.takeover import inventory
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey, survey
+from mesosctl.text import host_list
 from mesosctl.transport.host_key_scan import State, listed, scan, store
 from mesosctl.transport.ssh import SshTransport
 
@@ -71,14 +71,14 @@ def _cluster(name: str, given: Sequence[GivenHost], path: Path, options: RunOpti
     loaded = read_bytes(initial(name, given).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
-    return with_passwords(loaded.cluster, loaded.cluster.hosts, options)
+    return ask_passwords(options).given_to(loaded.cluster, loaded.cluster.hosts)
 
 
 def _survey(cluster: Cluster, options: RunOptions) -> tuple[Mapping[str, Survey], Report]:
     names = [host.name for host in cluster.hosts]
     found: dict[str, Survey] = {}
     with watch("init", names, [], options, quiet=True) as listener:
-        run = Run(cluster, SshTransport(cluster), action="init", writes=False, listener=listener)
+        run = Run(cluster, SshTransport(cluster), action="init", listener=listener)
         try:
             with run:
                 found = survey(run)

@@ -1,8 +1,8 @@
 """The audit log: who ran what, when, with which result, and what it changed on which host.
 
-It is JSON lines in the cluster's state folder, secrets masked. A run writes one line when it begins and one when it
-ends; a run that was killed has only the first. A run of Ansible writes a line for each part that changed something.
-Each host also keeps a log of what was changed there, from whichever control machine (`log_change` in
+It is JSON lines in the cluster's state folder, secrets masked. An operation writes one line when it begins and one
+when it ends; one that was killed has only the first. A run of Ansible writes a line for each part that changed
+something. Each host also keeps a log of what was changed there, from whichever control machine (`log_change` in
 resources/prelude.sh).
 """
 
@@ -13,16 +13,15 @@ import os
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from mesosctl.engine import lock
 from mesosctl.engine.command import run_command
-from mesosctl.mask import HIDDEN, Mask
+from mesosctl.mask import HIDDEN
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
-from mesosctl.report import HostReport, Report, Result, StageResult, Status, new_run_id
+from mesosctl.report import Report, Status
 from mesosctl.resources.program import STATE_DIR
 
 if TYPE_CHECKING:
@@ -66,29 +65,6 @@ def end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: Bas
             "failed_hosts": {name: host.failure.cause for name, host in report.hosts.items() if host.failure},
         },
     )
-
-
-@contextmanager
-def recorded(cluster: Cluster, action: str, host: str) -> Iterator[Callable[[str], None]]:
-    """Record a command that changes a host through the cluster's APIs, and so has no `Run`.
-
-    Yields a function to call with each change once it is made.
-    """
-    mask, started, stage = Mask(cluster), time.monotonic(), StageResult(stage=action)
-    report = Report(run_id=new_run_id(), cluster=cluster.name, action=action)
-    report.hosts[host] = HostReport(host=host, stages=[stage])
-    begin(cluster, report, mask)
-    failure: BaseException | None = None
-    try:
-        yield lambda change: stage.results.append(Result(resource=mask(change), status=Status.CHANGED))
-    except BaseException as error:
-        failure = error
-        # a prompt turns Ctrl-C into an exception of its own
-        report.interrupted = any(isinstance(each, KeyboardInterrupt) for each in (error, error.__context__))
-        raise
-    finally:
-        report.seconds = time.monotonic() - started
-        end(cluster, report, mask, failure)
 
 
 def part(

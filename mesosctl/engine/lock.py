@@ -1,4 +1,4 @@
-"""Locks that allow one run at a time on a cluster.
+"""Locks that allow one operation at a time on a cluster.
 
 There are two: a file lock on the controller, which ends with the process that holds it, and a lock with owner and
 expiry on every host (`lock` in resources/prelude.sh). A host's lock that was left by a killed run of this controller is
@@ -17,8 +17,9 @@ import uuid
 from pathlib import Path
 
 from mesosctl.errors import RefusedError
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
+from mesosctl.resources.program import Lock
 
 
 class ControllerLock:
@@ -49,6 +50,20 @@ class ControllerLock:
 
     def release(self) -> None:
         self._file.close()
+
+
+class ClusterLock:
+    """The locks of one operation: the controller's from construction until `release`, and those that its runs take on
+    hosts, which last `seconds` unless a program renews them."""
+
+    def __init__(self, cluster: Cluster, run_id: str, action: str, seconds: int) -> None:
+        self._controller = ControllerLock(cluster, run_id, action)
+        self.on_host = Lock(run=run_id, controller=controller_id(), seconds=seconds, owner=owner(), action=action)
+        self.hosts: dict[str, Host] = {}
+        """The hosts whose lock has yet to be released, by name."""
+
+    def release(self) -> None:
+        self._controller.release()
 
 
 def owner() -> str:

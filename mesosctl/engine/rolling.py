@@ -13,9 +13,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.report import HostFailure, Status
+from mesosctl.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Obstacle, Service
+from mesosctl.resources.types import Obstacle
 from mesosctl.tasks.status import majority
 
 BATCHES = 10
@@ -35,9 +35,7 @@ class RollingMember:
 def member(dry_run: ResultReader) -> RollingMember:
     """A host of the stage as the dry run found it."""
     restarts = any(
-        isinstance(dry_run.resources[index], Service) and "restart" in result.message.split()
-        for index, result in dry_run.results.items()
-        if result.status is Status.PENDING
+        result.status is Status.PENDING and Action.RESTART in result.actions for result in dry_run.results.values()
     )
     obstacles = (
         result.resource

@@ -1,25 +1,26 @@
 """A run: a set of hosts, and one program per host and stage.
 
 Hosts work in parallel, in a sliding window. A host that fails drops out, and the others continue. `Run` keeps a
-connection per host from its first program to its last, collects the report, and holds the cluster's locks while it may
-write.
+connection per host from its first program to its last, collects the report, and takes the lock of every host that it
+may write to.
 """
 
 from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from types import TracebackType
 
-from mesosctl.engine import audit, lock, upload
+from mesosctl.engine import upload
 from mesosctl.engine.failure_causes import failure_of
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import HostProgram
+from mesosctl.engine.lock import ClusterLock
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
@@ -35,12 +36,14 @@ from mesosctl.report import (
     Status,
     new_run_id,
 )
-from mesosctl.resources.program import PLAN, Lock, Mode, compile_program
+from mesosctl.resources.program import PLAN, Mode, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Delivery, Resource
 from mesosctl.transport import Connection, Transport, TransportError
 
 FACTS_STAGE = "facts"
+CUT_OFF = ("interrupted", "timeout", "connection-lost")
+"""Causes of a failure after which a program may still work on the host. Its lock stays."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -54,11 +57,10 @@ class Options:
 
 
 class Run:
-    """Runs programs on hosts. A context manager: leaving it closes the connections, the locks and the audit record.
+    """Runs programs on hosts. A context manager: leaving it closes the connections.
 
-    `action` is its name in the report and the audit log. `writes` says whether the run may change hosts: it then holds
-    the controller's lock of the cluster from the start (RefusedError if another run has it), and the lock of every host
-    from its first program on.
+    `action` is its name in the report. Only a run with a `lock` may change hosts; it locks each with its first program.
+    A `final` run also releases them.
     """
 
     def __init__(
@@ -67,55 +69,50 @@ class Run:
         transport: Transport,
         *,
         action: str,
-        writes: bool,
+        lock: ClusterLock | None = None,
+        final: bool = False,
         hosts: Sequence[Host] | None = None,
         listener: ReportListener | None = None,
         options: Options | None = None,
     ) -> None:
         self.cluster = cluster
+        self.transport = transport
         self.hosts = list(cluster.hosts if hosts is None else hosts)
         self.facts: dict[str, Facts] = {}
         self.options = options or Options()
         self.mask = Mask(cluster)
-        self.report = Report(run_id=new_run_id(), cluster=cluster.name, action=action)
+        self.report = Report(run_id=lock.on_host.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
-        self._transport = transport
         self._listener = listener or Silent()
-        self._writes = writes
         self._connections: dict[str, Connection] = {}
         self._dirty: dict[str, frozenset[str]] = {}
         self._told = threading.Lock()
-        self._controller_lock: lock.ControllerLock | None = None
-        self._host_lock: Lock | None = None
-        self._locked: set[str] = set()
+        self._lock = lock
+        self._final = final
+        self._survey: Run | None = None
         self._started = time.monotonic()
 
+    def follow(self, survey: Run) -> None:
+        """Use the facts and connections of a run on the same transport. Nothing may have changed since it gathered."""
+        self._survey, self._connections = survey, survey._connections
+        self._started -= survey.report.seconds
+
     def __enter__(self) -> Run:
-        if self._writes:
-            self._controller_lock = lock.ControllerLock(self.cluster, self.report.run_id, self.report.action)
-            self._host_lock = Lock(
-                run=self.report.run_id,
-                controller=lock.controller_id(),
-                seconds=int(self.options.host_timeout) + 60,
-                owner=lock.owner(),
-                action=self.report.action,
-            )
-            audit.begin(self.cluster, self.report, self.mask)
         return self
 
     def __exit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        self.close()
+
+    def close(self) -> None:
         try:
-            if not self.report.interrupted:
+            if self._final and not self.report.interrupted:
                 self._unlock()
-            self._transport.close()
         finally:
+            if not self._survey:
+                self.transport.close()
             self.report.seconds = time.monotonic() - self._started
-            if self._writes:
-                audit.end(self.cluster, self.report, self.mask, error)
-            if self._controller_lock:
-                self._controller_lock.release()
 
     @property
     def alive(self) -> list[Host]:
@@ -125,20 +122,23 @@ class Run:
     def is_alive(self, host: str) -> bool:
         return host in self.report.hosts and self.report.hosts[host].failure is None
 
-    def gather(self, *, deep: bool = False) -> None:
-        """Fill `facts` for every host that can be reached, and lock the hosts if the run writes.
+    def gather(self, *, deep: bool = False, unlocked: Collection[str] = ()) -> None:
+        """Fill `facts` for every host that can be reached. A run that writes locks them, except the `unlocked`.
 
         Raises RefusedError, before anything is changed, if another run has the lock of a host.
         """
 
         def work(host: Host) -> None:
-            self.facts[host.name] = gather(
-                self.cluster, host, partial(self._execute, host), lock=self._host_lock, deep=deep
-            )
-            if self._host_lock:
-                self._locked.add(host.name)
+            lock = None if host.name in unlocked else self._lock
+            execute = partial(self._execute, host)
+            self.facts[host.name] = gather(self.cluster, host, execute, lock=lock.on_host if lock else None, deep=deep)
+            if lock:
+                lock.hosts[host.name] = host
 
-        self.on_hosts(FACTS_STAGE, self.alive, work)
+        if not deep:
+            self._take_from_survey()
+        self.on_hosts(FACTS_STAGE, [host for host in self.alive if deep or not self._is_surveyed(host)], work)
+        self.report.seconds = time.monotonic() - self._started
         locked = [host for host in self.report.hosts.values() if host.failure and host.failure.cause == "locked"]
         if locked:
             raise RefusedError(
@@ -146,6 +146,27 @@ class Run:
                 + "; ".join(f"{host.host}: {host.failure.message}" for host in locked if host.failure),
                 fix="wait for it, or for its lock to expire; `mesosctl audit` shows the runs of this machine",
             )
+
+    def _is_surveyed(self, host: Host) -> bool:
+        """Whether the survey has the host's facts, and its lock if this run needs that."""
+        is_known = self._survey is not None and host.name in self._survey.facts
+        return is_known and (not self._lock or host.name in self._lock.hosts)
+
+    def _take_from_survey(self) -> None:
+        survey = self._survey
+        if not survey:
+            return
+        hosts = [host for host in self.alive if self._is_surveyed(host) or host.name in survey.report.failures]
+        if hosts:
+            self._tell(lambda: self._listener.stage_started(FACTS_STAGE, [host.name for host in hosts]))
+        for host in hosts:
+            surveyed = survey.report.hosts[host.name]
+            self.at(host, FACTS_STAGE).seconds = sum(stage.seconds for stage in surveyed.stages)
+            self.report.hosts[host.name].failure = surveyed.failure
+            if not surveyed.failure:
+                self.facts[host.name] = survey.facts[host.name]
+            self._tell(partial(self._listener.host_started, host.name, FACTS_STAGE))
+            self._tell(partial(self._listener.host_finished, host.name, FACTS_STAGE, surveyed.failure))
 
     def on_hosts(self, stage: str, hosts: Sequence[Host], work: Callable[[Host], None], *, told: bool = True) -> None:
         """Call `work` for each host in a sliding window of `options.parallel` threads. The listener learns of the
@@ -182,14 +203,15 @@ class Run:
                 self.report.interrupted = isinstance(error, KeyboardInterrupt)
                 for future in futures:
                     future.cancel()
-                self._transport.interrupt()
+                self.transport.interrupt()
                 raise
 
     def apply(self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, *, unlock: bool) -> None:
         """Apply the resources of a stage to a host, and report their results.
 
-        With `unlock` the host's lock is released at the end. Raises TransportError.
+        With `unlock` a final run releases the host's lock at the end. Raises TransportError.
         """
+        lock, unlock = self._lock if mode.write else None, unlock and self._final
         report = self.report.hosts[host.name]
         results = self.at(host, stage).results
 
@@ -212,7 +234,7 @@ class Run:
             mode,
             mask=self.mask,
             step_timeout=self.options.step_timeout,
-            lock=self._host_lock if mode.write else None,
+            lock=lock.on_host if lock else None,
             unlock=unlock,
             dirty=self._dirty.get(host.name, frozenset()),
             started=started,
@@ -220,11 +242,17 @@ class Run:
         )
         try:
             reader = program.run(partial(self._execute, host))
+        except TransportError as error:
+            if lock and error.cause in CUT_OFF:
+                lock.hosts.pop(host.name, None)
+            raise
         finally:
             results.extend(program.reader.skipped())
         report.notes += [note for note in reader.notes if note not in report.notes]
-        if mode.write and self._host_lock:
-            (self._locked.discard if unlock else self._locked.add)(host.name)
+        if lock and unlock:
+            lock.hosts.pop(host.name, None)
+        elif lock:
+            lock.hosts[host.name] = host
 
     def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:
         """What a host would change, without a trace in the report. Any host of the cluster. Raises TransportError."""
@@ -233,13 +261,15 @@ class Run:
 
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:
         """The facts of other hosts than those of this run; hosts that cannot be reached are missing."""
-        found: dict[str, Facts] = {}
+        surveyed = self._survey.report.hosts if self._survey else {}
+        known = self._survey.facts if self._survey else {}
+        found = {host.name: known[host.name] for host in hosts if host.name in known}
 
         def work(host: Host) -> None:
             with suppress(TransportError):
                 found[host.name] = gather(self.cluster, host, partial(self._execute, host))
 
-        self.on_hosts(FACTS_STAGE, hosts, work, told=False)
+        self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in surveyed], work, told=False)
         return found
 
     def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
@@ -261,7 +291,7 @@ class Run:
         """The host's connection, opened on first use."""
         connection = self._connections.get(host.name)
         if connection is None:
-            connection = self._connections[host.name] = self._transport.connect(host)
+            connection = self._connections[host.name] = self.transport.connect(host)
         return connection
 
     def _upload(self, host: Host, stage: str, resources: Sequence[Resource]) -> None:
@@ -286,16 +316,18 @@ class Run:
             sent += file.size
 
     def _unlock(self) -> None:
-        if not self._locked or not self._host_lock:
+        lock = self._lock
+        locked = [host for host in self.hosts if lock and host.name in lock.hosts]
+        if not lock or not locked:
             return
-        mode = Mode(write=True)
-        still = [host for host in self.hosts if host.name in self._locked and host.name in self._connections]
-        program = compile_program([], mode, nonce="-", step_timeout=1, lock=self._host_lock, unlock=True)
+        program = compile_program([], Mode(write=True), nonce="-", step_timeout=1, lock=lock.on_host, unlock=True)
 
         def work(host: Host) -> None:
-            self._execute(host, program, lambda line: None)
+            del lock.hosts[host.name]
+            with suppress(TransportError):  # the lock of a host that is gone expires
+                self._execute(host, program, lambda line: None)
 
-        self.on_hosts("unlock", still, work, told=False)
+        self.on_hosts("unlock", locked, work, told=False)
 
     def _hang_up(self, host: str) -> None:
         connection = self._connections.pop(host, None)

@@ -41,6 +41,12 @@ from mesosctl.tasks.ssh_keys import key_of
 
 if TYPE_CHECKING:
     from cryptography.hazmat.primitives.serialization.ssh import SSHPrivateKeyTypes
+TO_BE_MADE = Keys(
+    operator_public="(the operator's new public key)",
+    node_public="(the nodes' new public key)",
+    node_private=Secret("to be made", "(the nodes' new private key)"),
+)
+"""Stands in a dry run for keys that do not exist yet."""
 
 
 def ensure(cluster: Cluster) -> Keys:

@@ -1,4 +1,4 @@
-"""The steps of a reset that the chapters do not have, and its safety checks.
+"""`reset`: undoes everything that mesosctl changed on the hosts.
 
 A workflow with `Mode(revert=True)` goes through its steps backwards: agents end their tasks, the services stop, their
 data is deleted if that was requested, and the chapters are undone, the operator's way to log in last. Finally
@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Sequence
+from dataclasses import dataclass, replace
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
@@ -20,7 +21,11 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import workflow
-from mesosctl.resources.program import STATE_DIR
+from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.keys import locked_out
+from mesosctl.report import Report
+from mesosctl.resources.program import STATE_DIR, Mode
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.tasks import Stage
 from mesosctl.tasks.component import Component
@@ -33,6 +38,39 @@ EARLIER = Stage("earlier", "Files of former roles and settings", ())
 RELEASES = Stage("releases", "Releases of Mesos", ())
 DATA = Stage("data", "Data and logs", ())
 NOTES = Stage("notes", "mesosctl's records on the host", ())
+
+KEY_KEPT = "the operator's key was kept, because there is no other way to log in"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResetPlan(Plan):
+    keep_access: frozenset[str]
+    """The hosts where the operator's key stays."""
+
+
+@dataclass(kw_only=True)
+class Reset(Operation[ResetPlan, Outcome]):
+    data: bool
+    action = "reset"
+
+    def plan(self, context: Context) -> ResetPlan:
+        refuse(context.cluster, context.limit)
+        kept = locked_out(context)
+        question = f"To undo all this{', and delete the data' * self.data}, type the name of the cluster"
+        plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
+        if plan.report:
+            _note_kept_keys(plan.report, kept)
+        return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept)
+
+    def apply(self, plan: ResetPlan, context: Context) -> Outcome:
+        report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)
+        _note_kept_keys(report, plan.keep_access)
+        return Outcome(report=report)
+
+
+def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
+    for name in hosts - report.failures.keys():
+        report.hosts[name].notes.append(KEY_KEPT)
 
 
 def steps(limit: Limit, *, data: bool, keep_access: frozenset[str]) -> list[Step]:

@@ -69,4 +69,4 @@ def stop_step(component: Component) -> Step:
             runs, stop = f"[ -x {script} ] && {script} status", f"{script} stop"
         return [Command(name=f"{component.service} is stopped", check=f"! {{ {runs}; }}", apply=stop)]
 
-    return Step(tasks.Stage(component.service, f"{component.title} is stopped", ()), resources)
+    return Step(tasks.Stage(component.service, f"Stopping {component.title}", ()), resources)

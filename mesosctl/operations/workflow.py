@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Protocol
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.run import Options, Run
+from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
-from mesosctl.errors import RefusedError, checks_page
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, TlsPhase
-from mesosctl.operations import ensemble, removals
+from mesosctl.operations import ensemble, refusals, removals
 from mesosctl.operations import key_files as keys
-from mesosctl.report import Report, ReportListener
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.security import vault
@@ -27,7 +25,6 @@ from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.zookeeper import members, tls
 from mesosctl.tasks.zookeeper.members import MemberChange
-from mesosctl.transport import Transport
 
 
 class InstallSource(Protocol):
@@ -64,61 +61,50 @@ def ensemble_steps() -> list[Step]:
 
 
 def execute(
-    cluster: Cluster,
-    transport: Transport,
+    run: Run,
     steps: Sequence[Step],
     mode: Mode,
     *,
-    action: str,
-    hosts: Sequence[Host] | None = None,
-    listener: ReportListener | None = None,
-    options: Options | None = None,
     guarded: bool = True,
     accepted: Collection[str] = (),
     source: InstallSource | None = None,
-) -> Report:
+) -> None:
     """Gather facts, refuse what would lose data, and take the hosts through the steps (backwards with `mode.revert`).
 
     A step begins when all hosts have finished the one before.
 
     `guarded` is off for what touches no data; `accepted` names refusals that the operator overrides. Without a
-    `source`, packages come from the hosts' own package sources. Returns the report, also after Ctrl-C
-    (`report.interrupted`). Raises RefusedError before any host is changed.
+    `source`, packages come from the hosts' own package sources. Raises RefusedError before anything is changed.
     """
     if mode.revert:
-        source = None
+        _go_back(run, steps, mode, guarded=guarded)
+        return
     if source:
-        source.provide_tarballs(cluster)
-    if mode.write and not mode.revert:
+        source.provide_tarballs(run.cluster)
+    if mode.write:
         from mesosctl.distribution import tarball  # also imports everything that downloads
 
-        tarball.ensure(cluster)
-    run = Run(cluster, transport, action=action, writes=mode.write, hosts=hosts, listener=listener, options=options)
-    try:
-        with run:
-            run.gather()
-            if not mode.revert:
-                if source:
-                    source.gather_packages(run, steps)
-                elif guarded and removals.SOFTWARE.name in (step.stage.name for step in steps):
-                    removals.gather_packages(run, told=not mode.write)
-                others = other_members(cluster, run.hosts) if guarded else []
-                seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
-                if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
-                    _raise(zookeeper_members.before_start(cluster, run.facts))
-                cluster = _with_generated(run, steps, others, seen, store=mode.write)
-                cluster = _with_present_tls(run, cluster, steps, seen)
-                steps = source.steps(steps) if source else steps
-            elif guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
-                _raise(safety_checks.reset.refusals(cluster, run.hosts, run.facts))
-            if mode.revert:
-                for step in reversed(steps):
-                    _take(run, cluster, step, mode, joins=False, last=step is steps[0])
-            else:
-                _go_forward(run, cluster, steps, mode, guarded=guarded)
-    except KeyboardInterrupt:
-        run.report.interrupted = True
-    return run.report
+        tarball.ensure(run.cluster)
+    run.gather()
+    if source:
+        source.gather_packages(run, steps)
+    elif guarded and removals.SOFTWARE.name in (step.stage.name for step in steps):
+        removals.gather_packages(run, told=not mode.write)
+    others = other_members(run.cluster, run.hosts) if guarded else []
+    seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
+    if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
+        refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts))
+    cluster = _with_generated(run, steps, others, seen, store=mode.write, make_keys=guarded)
+    cluster = _with_present_tls(run, cluster, steps, seen)
+    _go_forward(run, cluster, source.steps(steps) if source else steps, mode, guarded=guarded)
+
+
+def _go_back(run: Run, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> None:
+    run.gather()
+    if guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
+        refusals.refuse(safety_checks.reset.refusals(run.cluster, run.hosts, run.facts))
+    for step in reversed(steps):
+        _take(run, run.cluster, step, mode, joins=False, last=step is steps[0])
 
 
 def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> None:
@@ -207,16 +193,21 @@ def _check_safety(
 
 
 def _with_generated(
-    run: Run, steps: Sequence[Step], others: Sequence[Host], seen: dict[str, Facts], *, store: bool
+    run: Run, steps: Sequence[Step], others: Sequence[Host], seen: dict[str, Facts], *, store: bool, make_keys: bool
 ) -> Cluster:
     """The cluster with what the inventory does not have and the steps need: SSH keys, and the bundled runtime.
 
-    `seen` has the facts of the `others`. With `store` new keys and passwords are kept.
+    `seen` has the facts of the `others`. With `store` new keys and passwords are kept. Without `make_keys` the caller
+    has chosen the SSH keys.
     """
     cluster, chapters = run.cluster, {name for step in steps for name in step.stage.tasks}
     if store and chapters & {"zookeeper", "mesos", "marathon"}:
         vault.keep(cluster)
     if "ssh_keys" in chapters:
+        if make_keys and store:
+            cluster = replace(cluster, keys=keys.ensure(cluster))
+        elif make_keys and not cluster.keys.operator_public:
+            cluster = replace(cluster, keys=keys.TO_BE_MADE)
         asked = {*run.report.hosts, *(host.name for host in others)}
         masters = [host for host in cluster.with_role(Role.MASTER) if host.name not in asked]
         facts = seen | run.facts_of(masters) | run.facts
@@ -252,17 +243,4 @@ def refuse(
 ) -> None:
     """Raise RefusedError for whatever would lose data, naming the safe way. `accepted` has the ids that the operator
     overrides, as far as that is possible. `in_steps` is that of `safety_checks.refusals`."""
-    found = safety_checks.refusals(cluster, facts, in_steps=in_steps)
-    _raise(reason for reason in found if not (reason.may_be_accepted and reason.id in accepted))
-
-
-def _raise(reasons: Iterable[safety_checks.Refusal]) -> None:
-    told = [_told(reason) for reason in reasons]
-    if told:
-        raise RefusedError("\n".join([f"refused, nothing was changed ({checks_page()} explains the ids):", *told]))
-
-
-def _told(reason: safety_checks.Refusal) -> str:
-    where = f"{reason.where}: " if reason.where else ""
-    override = f"\n    to do it anyway: mesosctl bootstrap --accept {reason.id}" if reason.may_be_accepted else ""
-    return f"  - {where}{reason.what} [{reason.id}]\n    {reason.fix}{override}"
+    refusals.refuse(safety_checks.refusals(cluster, facts, in_steps=in_steps), accepted)

@@ -244,6 +244,7 @@ file() {
 		[ ! -e "$t" ] || [ "$w" = 0 ] || rm -f "$t"
 		if same "$3" "$4" "$5"; then say "$1" ok; return 1; fi
 		_why="mode and owner $(stat -L -c '%a %U:%G' "$5") become $3 $4"
+		say "$1" does permissions
 		notify "$1" "$7"
 		if [ "$w" = 0 ]; then say "$1" pending "$_why"; return 1; fi
 		_out=$({ chown "$4" "$5" && chmod "$3" "$5"; } 2>&1) || fail "$1" "cannot set mode and owner" "$_out"
@@ -299,6 +300,7 @@ flush() {
 restore() {
 	if recorded "created $2"; then
 		_why=remove
+		say "$1" does remove
 	elif recorded "original $2"; then
 		_why="put the original back"
 	else
@@ -360,6 +362,7 @@ block() {
 	fi
 	if [ "$_has" = "$6" ] && [ -z "$_open" ]; then say "$1" ok; return; fi
 	if [ -z "$6" ]; then _why=remove; elif [ -z "$_has" ]; then _why=add; elif [ "$_has" != "$6" ]; then _why=change; else _why="mode $_open"; fi
+	if [ -z "$6" ]; then say "$1" does remove; elif [ "$_has" = "$6" ]; then say "$1" does permissions; fi
 	[ "$d$hush" != 1 ] || printf '%s\n' "$_has" | base64 -w 0 | { printf '%s %s old ' "$n" "$1"; cat; echo; }
 	notify "$1" "$9"
 	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi

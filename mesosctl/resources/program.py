@@ -6,7 +6,7 @@ directories are checked with one `sha256sum` and one `stat`; only differences co
 with a random nonce, because login shells print what they like:
 
     NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
-    NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE
+    NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS
     NONCE end
 
 INDEX counts the resources from 0, or is `lock` where the host is locked.

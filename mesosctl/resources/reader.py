@@ -7,9 +7,9 @@ import difflib
 from collections.abc import Callable, Sequence
 
 from mesosctl.mask import hide_keys
-from mesosctl.report import Result, Status
+from mesosctl.report import Action, Result, Status
 from mesosctl.resources.program import block_text
-from mesosctl.resources.types import Block, File, Resource
+from mesosctl.resources.types import Block, File, Link, Resource, Service
 
 SECRET = "content differs; it is secret and not shown"
 """Stands for the diff of a secret file."""
@@ -50,6 +50,7 @@ class ResultReader:
         self._finished = finished
         self._old: dict[int, str] = {}
         self._out: dict[str, list[str]] = {}
+        self._actions: dict[int, frozenset[Action]] = {}
         self.results: dict[int, Result] = {}
         """By index."""
         self.complete = False
@@ -81,6 +82,8 @@ class ResultReader:
             self._started(int(index), self._mask(text.strip()))
         elif kind == "old":
             self._old[int(index)] = base64.b64decode(text).decode(errors="replace")
+        elif kind == "does":
+            self._actions[int(index)] = frozenset(map(Action, text.split()))
         elif kind == "note":
             self.notes.append(self._mask(text))
         elif kind == "member":
@@ -101,27 +104,39 @@ class ResultReader:
         if output:
             message = f"{message}: {output}" if "\n" not in output else f"{message}:\n{output}"
         resource = self.resources[index]
+        actions = self._actions.get(index, frozenset())
         changing = status in (Status.PENDING, Status.CHANGED)
-        diff = self._mask(self._diff(index, resource, message)) if changing and self._diffs else ""
+        diff = self._mask(self._diff(index, resource, actions)) if changing and self._diffs else ""
         cause = self.cause if status is Status.FAILED else ""
-        result = Result(resource=resource.id, status=status, message=self._mask(message), diff=diff, cause=cause)
+        subject = (
+            resource.name if isinstance(resource, Service) else resource.target if isinstance(resource, Link) else ""
+        )
+        result = Result(
+            resource=resource.id,
+            status=status,
+            message=self._mask(message),
+            diff=diff,
+            cause=cause,
+            actions=actions,
+            subject=subject,
+        )
         self.results[index] = result
         if status is Status.FAILED:
             self.failed = result
         self._finished(index, result)
 
-    def _diff(self, index: int, resource: Resource, message: str) -> str:
+    def _diff(self, index: int, resource: Resource, actions: frozenset[Action]) -> str:
         if isinstance(resource, File):
             path, new = resource.path, resource.content
         elif isinstance(resource, Block):
             path, new = resource.path, block_text(resource)
         else:
             return ""
-        if message.startswith("mode "):
+        if Action.PERMISSIONS in actions:
             return ""  # the content stays
         if resource.secret:
             return SECRET
-        if self._revert and (index not in self._old or message != "remove"):
+        if self._revert and (index not in self._old or Action.REMOVE not in actions):
             return ""  # only the host knows the original that it restores
         before = self._old.get(index, "")
         if isinstance(resource, Block):

@@ -136,8 +136,9 @@ service() {
 	if [ -z "$loaded" ]; then
 		if [ "$6" = 1 ]; then say "$1" skipped "not installed"; return; fi
 		if [ "$w" = 0 ]; then
-			if [ -n "$_others" ]; then say "$1" pending "restart and enable in place of process$_others"
-			elif [ "$8" = 1 ]; then say "$1" pending start; else say "$1" pending enable; fi
+			if [ -n "$_others" ]; then _do=restart; elif [ "$8" = 1 ]; then _do=start; else _do=enable; fi
+			say "$1" does $_do
+			say "$1" pending "$_do${_others:+ and enable in place of process$_others}"
 			return
 		fi
 		cause=not-installed
@@ -157,6 +158,7 @@ service() {
 	_enable=
 	[ -n "$enabled" ] || [ "$6" = 1 ] || _enable=enable
 	_what="$_do${_do:+${_enable:+ and }}$_enable${_others:+ in place of process$_others}"
+	[ -z "$_what" ] || say "$1" does "$_do $_enable"
 	if [ "$w" = 0 ]; then
 		if [ -n "$_what" ]; then say "$1" pending "$_what"; else say "$1" ok; fi
 		return

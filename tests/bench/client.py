@@ -12,10 +12,11 @@ from mesosctl.cli import collect_less_garbage
 
 
 def main(inventory: str) -> int:
+    from mesosctl.engine.lock import ClusterLock
     from mesosctl.engine.run import Run
     from mesosctl.engine.stage import StageRun
     from mesosctl.inventory.load import load_inventory
-    from mesosctl.report import Status
+    from mesosctl.report import Status, new_run_id
     from mesosctl.resources.program import APPLY
     from mesosctl.resources.types import Command, File
     from mesosctl.transport.ssh import SshTransport
@@ -27,7 +28,8 @@ def main(inventory: str) -> int:
         return [*files, *commands]
 
     cluster = load_inventory(Path(inventory))
-    with Run(cluster, SshTransport(cluster), action="bootstrap", writes=True) as run:
+    lock = ClusterLock(cluster, new_run_id(), "bootstrap", 600)
+    with Run(cluster, SshTransport(cluster), action="bootstrap", lock=lock, final=True) as run:
         run.gather()
         wanted = {host.name: resources() for host in run.alive}
         StageRun(run=run, name="bench", resources=wanted, mode=APPLY, last=True).take()

@@ -21,7 +21,7 @@ from mesosctl.engine.probe import TELL, script
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
-from mesosctl.operations.package_versions import HostPackages, PackageVersion, read
+from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, read
 from mesosctl.report import Status
 from mesosctl.resources.program import APPLY, PLAN, Lock, Mode, assemble, compile_program
 from mesosctl.resources.reader import ResultReader

@@ -7,10 +7,10 @@ from urllib.parse import quote
 
 import pytest
 
-from mesosctl.cli.backup import check_lost
 from mesosctl.errors import RefusedError
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
+from mesosctl.operations.restore import RestorePlan, check_lost
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Reservation, TaskAgent
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
@@ -110,11 +110,13 @@ def test_each_loss_has_to_be_accepted() -> None:
     with pytest.raises(
         RefusedError, match=r"/new, /web\n.*--accept lost-apps\n.*quota of dev\n.*--accept lost-settings"
     ):
-        check_lost(lost, (), "yesterday")
+        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), (), "yesterday")
     with pytest.raises(RefusedError, match="quota of dev"):
-        check_lost(lost, ("lost-apps",), "yesterday")
-    check_lost(lost, ("lost-apps", "lost-settings"), "yesterday")
-    check_lost(trees.Lost((), ()), (), "yesterday")
+        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), ("lost-apps",), "yesterday")
+    check_lost(
+        RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), ("lost-apps", "lost-settings"), "yesterday"
+    )
+    check_lost(RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[]), (), "yesterday")
 
 
 def test_trees_of_others_are_never_replaced() -> None:

@@ -15,10 +15,10 @@ from mesosctl.cli.common import RunOptions
 from mesosctl.cli.display import RunLines, watch
 from mesosctl.cli.live import Board, LiveView
 from mesosctl.cli.session import exit_code
-from mesosctl.cli.summary import host_list
 from mesosctl.errors import ExitCode
 from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
 from mesosctl.tasks import STAGES
+from mesosctl.text import host_list
 
 FULL = HostFailure(cause="no-space", message="cannot write /etc/hosts: 100% of the disk used", fix="free some space")
 

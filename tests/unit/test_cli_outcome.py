@@ -10,23 +10,24 @@ import pytest
 import yaml
 
 from mesosctl import lab
+from mesosctl.apps.apis import ClusterApis
 from mesosctl.apps.drain import Drain
-from mesosctl.apps.drain_plan import Move, Plan
+from mesosctl.apps.drain_plan import Move, Moves
 from mesosctl.apps.master import Agent
-from mesosctl.cli import backup, check, main, remove, replace, secure
-from mesosctl.cli.app_connection import Site
-from mesosctl.engine.run import Run
+from mesosctl.cli import check, main
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
 from mesosctl.inspection.check import CheckResult, CheckSeverity
-from mesosctl.operations import upgrade, workflow
+from mesosctl.operations import replace, secure, workflow
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
-from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME
 from tests.unit.app_server import serving
+from tests.unit.fake_hosts import FakeHosts
 from tests.unit.test_cli import INVENTORY
 from tests.unit.test_drain import AGENT
 
@@ -67,17 +68,20 @@ def writes(monkeypatch):
     """Stands in for the hosts: each run has one change on m1. Lists whether each run was allowed to write."""
     found = []
 
-    def execute(cluster, transport, steps, mode, *, action, **_):
+    def execute(run, steps, mode, **_):
         found.append(mode.write)
         if mode.write:
-            vault.keep(cluster)
+            vault.keep(run.cluster)
         result = Result(resource=f"archive {HOME}", status=Status.CHANGED if mode.write else Status.PENDING)
-        host = HostReport(host="m1", stages=[StageResult(stage="zookeeper", results=[result])])
-        return Report(run_id="1", cluster=cluster.name, action=action, hosts={"m1": host})
+        run.report.run_id, run.report.hosts = (
+            "1",
+            {"m1": HostReport(host="m1", stages=[StageResult(stage="zookeeper", results=[result])])},
+        )
 
+    FakeHosts(monkeypatch)
+    monkeypatch.setattr("mesosctl.engine.run.time", Mock(monotonic=lambda: 0.0))
     monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("no host may be contacted")))
     monkeypatch.setattr(workflow, "execute", execute)
-    monkeypatch.setattr(Run, "gather", Mock())
     monkeypatch.setattr(secure, "_give_data", Mock())
     return found
 
@@ -86,9 +90,9 @@ def writes(monkeypatch):
 def master(monkeypatch, writes):
     found = Mock()
     found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
-    monkeypatch.setattr(Site, "master", lambda site: found)
+    monkeypatch.setattr(ClusterApis, "master", lambda site: found)
     monkeypatch.setattr(Drain, "_read", lambda _: {})
-    monkeypatch.setattr(Drain, "_plan", lambda *_: Plan(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
+    monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
     return found
 
 
@@ -113,32 +117,11 @@ def test_the_result_has_no_plans(document, master):
     assert [run["counts"]["changed"] for run in found["runs"]] == [1]
 
 
-@pytest.mark.parametrize("option", ["", "--force"])
 @pytest.mark.parametrize("line", ["remove a1", "replace a1 a2=192.0.2.9"])
-def test_an_interrupted_departure_is_continued_by_the_same_command(line, option, cli, master, writes, monkeypatch):
+def test_a_host_that_has_left_is_unknown(line, cli, master, monkeypatch):
     monkeypatch.setattr(replace, "scan", lambda *_: [])
-    monkeypatch.setattr(remove, "locked_out", lambda *_: (Mock(interrupted=False), frozenset()))
-    execute, inventory = workflow.execute, Path("inventory.yaml")
-    cli(f"{line} {option} -y")
-    runs, wanted = writes.count(True), inventory.read_text()
-    cli(f"{line} {option} -y", 64)
-
-    for last in range(runs):
-
-        def interrupted(*arguments, last=last, **options):
-            report = execute(*arguments, **options)
-            report.interrupted = writes.count(True) > last
-            return report
-
-        inventory.write_text(INVENTORY)
-        writes.clear()
-        monkeypatch.setattr(workflow, "execute", interrupted)
-        assert "Run the command again" in cli(f"{line} {option} -y", 130).err
-        monkeypatch.setattr(workflow, "execute", execute)
-        writes.clear()
-        assert cli(f"{line} {option} -y").out.endswith("Next: mesosctl status\n")
-        assert any(writes)
-        assert inventory.read_text() == wanted
+    assert cli(f"{line} -y").out.endswith("Next: mesosctl status\n")
+    cli(f"{line} -y", 64)
 
 
 def test_the_unfinished_drain_of_a_lost_host_is_given_up(cli, master, monkeypatch):
@@ -186,11 +169,13 @@ def test_export_and_import(document):
 def test_backup_and_restore(document, writes, monkeypatch):
     monkeypatch.setattr(znodes, "connected", lambda cluster: nullcontext())
     monkeypatch.setattr(trees, "read", lambda *_: Data({}, {}, {}))
-    monkeypatch.setattr(backup, "check_hosts", Mock())
     saved = document(f"backup file {PHRASE}")
     assert saved["contents"]["apps"] == []
     found = document(f"restore file -n {PHRASE}", 2)
     assert (found["contents"], found["lost"]) == (saved["contents"], {"apps": [], "settings": []})
+    FakeHosts(monkeypatch)["m1"].is_up = False
+    assert "m1 cannot be reached" in document(f"restore file -y {PHRASE}", 1)["error"]["message"]
+    assert not any(writes)
 
 
 def marathon(method, path, body):
@@ -250,7 +235,9 @@ def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, comma
         return Mock(hosts=[])
 
     monkeypatch.setattr(status, "gather", gather)
-    monkeypatch.setattr(upgrade, "former", lambda run: Mock(releases={}))
+    monkeypatch.setattr(
+        upgrade, "former", lambda run: upgrade.Former(releases={}, zookeepers={}, packages={}, obstacles=[])
+    )
     printed = "".join(cli(f"{command} -y", 1))
     assert "no route to a1" in printed
     assert "no upgrade" not in printed

@@ -165,7 +165,7 @@ def test_two_drains_do_not_move_the_same_app(tmp_path):
     (tmp_path / "drain-h4.json").write_text('{"/web": [2, 3]}')
     master = Mock()
     with pytest.raises(RefusedError, match="undrain h4"):
-        Drain(master, None, cluster(tmp_path), H3, 5).run(drain_plan.Plan(AGENT, moves(app("h1 h2")), ()), print)
+        Drain(master, None, cluster(tmp_path), H3, 5).run(drain_plan.Moves(AGENT, moves(app("h1 h2")), ()), print)
     assert not master.mock_calls
 
 

@@ -82,12 +82,13 @@ class TestRolling:
 
     @pytest.mark.parametrize(
         ("said", "restarts"),
-        [("pending restart", True), ("pending restart and enable", True), ("pending start", False), ("ok", False)],
+        [("restart", True), ("restart enable", True), ("start", False), ("", False)],
     )
     def test_the_dry_run_distinguishes_restart_and_start(self, said: str, restarts: bool) -> None:
         look = ResultReader([Service(name="x")], "n", mask=str)
         look.line("n 0 member follower")
-        look.line(f"n 0 {said}")
+        look.line(f"n 0 does {said}")
+        look.line("n 0 pending a restart in a message decides nothing")
         assert member(look) == RollingMember("follower", restarts)
 
 
@@ -280,7 +281,7 @@ class TestRefusals:
         monkeypatch.setattr(Run, "gather", lambda self: self.facts.update(m2=assumed("debian")))
         monkeypatch.setattr(Run, "facts_of", lambda self, hosts: {host.name: facts[host.name] for host in hosts[:1]})
         with pytest.raises(RefusedError, match="one master becomes 3"):
-            execute(grown, Mock(), [], PLAN, action="plan", hosts=[grown.host("m2")])
+            execute(Run(grown, Mock(), action="plan", hosts=[grown.host("m2")]), [], PLAN)
 
     def test_accepted_changes_are_not_refused(self, tmp_path: Path) -> None:
         refuse(*self.refusing(tmp_path), accepted=["mesos-quorum-from-one"])

@@ -11,7 +11,7 @@ import pytest
 from mesosctl import engine, facts, inspection, operations
 
 PACKAGES = (engine, facts, inspection, operations)
-SCRIPTS = sorted(path for package in PACKAGES for path in Path(package.__path__[0]).glob("*.sh"))
+SCRIPTS = sorted(path for package in PACKAGES for path in Path(package.__path__[0]).rglob("*.sh"))
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)

@@ -11,7 +11,7 @@ from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.operations import ensemble
-from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
+from mesosctl.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved
@@ -67,7 +67,9 @@ class Servers:
             if isinstance(item, Service):
                 due = self._restarts(host, resources)
                 reader.results[index] = Result(
-                    resource=item.id, status=Status.PENDING if due else Status.OK, message="restart" if due else ""
+                    resource=item.id,
+                    status=Status.PENDING if due else Status.OK,
+                    actions=frozenset([Action.RESTART] * due),
                 )
                 reader.members[index] = its.mode if its.serves else ""
         return reader

@@ -13,7 +13,6 @@ from typing import Any
 
 import pytest
 
-from mesosctl.cli.backup import check_hosts
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
@@ -34,6 +33,7 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
+from mesosctl.operations.restore import check_login
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.safety_checks import Refusal
@@ -460,9 +460,7 @@ def test_flags_that_an_agent_rejects_can_be_undone(rejected: bool, expected: lis
 def test_a_restore_that_cannot_finish_stops_no_service() -> None:
     made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
     servers = {each.name: NEW for each in ENSEMBLE}
-    check_hosts(made, {**servers, "m1": in_place(made, "m1")})
-    with pytest.raises(MesosctlError, match="m1 cannot be reached"):
-        check_hosts(made, servers)
+    check_login(made, {**servers, "m1": in_place(made, "m1")})
     other = has(master=Configured(started=True, zookeeper=SERVERS, login="another"))
     with pytest.raises(MesosctlError, match="other credentials"):
-        check_hosts(made, {**servers, "m1": other})
+        check_login(made, {**servers, "m1": other})

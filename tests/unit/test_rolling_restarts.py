@@ -12,7 +12,7 @@ from mesosctl.engine.rolling import batches
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure, HostReport, Report, Result, StageResult, Status
+from mesosctl.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import AroundRestart, File, Obstacle, Resource, Service
@@ -69,7 +69,7 @@ class Played:
         for index, item in enumerate(resources):
             due = host.name not in self._idle and (isinstance(item, Service) or item is KEEP)
             status = Status.PENDING if due or (item is READY and host.name in self._ill) else Status.OK
-            reader.results[index] = Result(resource=item.id, status=status, message="restart" if due else "")
+            reader.results[index] = Result(resource=item.id, status=status, actions=frozenset([Action.RESTART] * due))
         return reader
 
     def take(self, resources: Sequence[Resource], mode: Mode = APPLY, **how: bool) -> list[list[str]]:

@@ -12,7 +12,6 @@ from pathlib import Path
 import pytest
 
 from mesosctl import tasks
-from mesosctl.cli.summary import versions_text
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status import ClusterStatus, read
@@ -29,6 +28,7 @@ from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.master import judge as judge_masters
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import Verdict, ZooKeeperMember, judge
+from mesosctl.text import versions_text
 
 HOSTS = tuple(
     Host(name=f"z{number}", address=f"10.0.0.{number}", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=number)

@@ -8,11 +8,18 @@ from pathlib import Path
 import pytest
 
 from mesosctl.cli import versions
-from mesosctl.cli.upgrade import with_canaries
 from mesosctl.errors import RefusedError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.upgrade import Former, canaries, meant_to_run, not_working, refuse_unfinalized, refuse_upgrade
+from mesosctl.operations.upgrade.canary import with_canaries
+from mesosctl.operations.upgrade.steps import (
+    Former,
+    canaries,
+    meant_to_run,
+    not_working,
+    refuse_unfinalized,
+    refuse_upgrade,
+)
 from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.status import HostStatus, ServiceState

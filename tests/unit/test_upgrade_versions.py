@@ -14,8 +14,9 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages, MesosTarball, Tarball
-from mesosctl.operations.package_versions import HostPackages, PackageVersion, named, read, turn
-from mesosctl.operations.upgrade import Former, upgrade_steps
+from mesosctl.operations.upgrade import choice
+from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, named, read, turn
+from mesosctl.operations.upgrade.steps import Former, upgrade_steps
 from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Service
 from mesosctl.tasks.status import HostStatus
@@ -41,8 +42,8 @@ def package(name: str, installed: str, wanted: str, *offered: str) -> PackageVer
 
 
 def test_to_chooses_among_the_packages_that_the_inventory_leaves_open() -> None:
-    assert versions.chosen(of(MesosPackages(("mesos",))), ["1.11.0"]) == {"mesos": "1.11.0"}
-    assert versions.chosen(of("bundled"), ["zookeeper=3.9"]) == {"zookeeper": "3.9"}
+    assert choice.chosen(of(MesosPackages(("mesos",))), ["1.11.0"]) == {"mesos": "1.11.0"}
+    assert choice.chosen(of("bundled"), ["zookeeper=3.9"]) == {"zookeeper": "3.9"}
 
 
 @pytest.mark.parametrize(
@@ -55,7 +56,7 @@ def test_to_chooses_among_the_packages_that_the_inventory_leaves_open() -> None:
     ],
 )
 def test_to_agrees_with_the_version_that_is_named_elsewhere(cluster: Cluster, word: str) -> None:
-    assert versions.chosen(cluster, [word]) == {}
+    assert choice.chosen(cluster, [word]) == {}
 
 
 @pytest.mark.parametrize(
@@ -72,28 +73,28 @@ def test_to_agrees_with_the_version_that_is_named_elsewhere(cluster: Cluster, wo
 )
 def test_where_to_cannot_choose_it_says_what_to_edit(cluster: Cluster, word: str, edit: str) -> None:
     with pytest.raises(UsageError, match=edit):
-        versions.chosen(cluster, [word])
+        choice.chosen(cluster, [word])
 
 
 def test_a_version_that_no_package_source_has_is_refused() -> None:
     found = {"h1": HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "", "3.8.0-12", "3.8.0-11"),))}
     with pytest.raises(RefusedError, match=r"of h1 have no zookeeper 3\.9\n.*3\.8\.0-12, 3\.8\.0-11"):
-        versions.refuse(found, {"zookeeper": "3.9"})
+        choice.refuse(found, {"zookeeper": "3.9"})
     with pytest.raises(RefusedError, match=r"the package sources have no zookeeper 3\.9"):
-        versions.refuse({}, {"zookeeper": "3.9"})
-    versions.refuse(found, {})
+        choice.refuse({}, {"zookeeper": "3.9"})
+    choice.refuse(found, {})
 
 
 def test_no_other_package_is_upgraded() -> None:
     found = HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "3.9.3-1", "3.9.3-1"),), besides=("libnetty-java",))
     with pytest.raises(RefusedError, match="libnetty-java"):
-        versions.refuse({"h1": found}, {})
+        choice.refuse({"h1": found}, {})
 
 
 def test_operators_are_told_if_there_is_no_way_back() -> None:
     def notes(*offered: str) -> dict[str, list[str]]:
         found = HostPackages(versions=(package(ZOOKEEPER, "3.8.0-11", "3.9.3-1", *offered),))
-        return versions.notes({"h1": found, "h2": found})
+        return choice.notes({"h1": found, "h2": found})
 
     assert notes("3.9.3-1", "3.8.0-11") == {}
     [(note, hosts)] = notes("3.9.3-1").items()
@@ -151,7 +152,7 @@ def status(version: str, release: str, former: str = "") -> HostStatus:
 
 
 def plan(*pending: tuple[str, str]) -> Report:
-    results = [Result(resource=name, status=Status.PENDING, message=message) for name, message in pending]
+    results = [Result(resource=name, status=Status.PENDING, subject=subject) for name, subject in pending]
     report = Report(run_id="r", cluster="c", action="upgrade")
     report.hosts = {"h1": HostReport(host="h1", stages=[StageResult(stage="packages", results=results)])}
     return report
@@ -160,7 +161,7 @@ def plan(*pending: tuple[str, str]) -> Report:
 def test_an_upgrade_names_what_changes() -> None:
     cluster = of("bundled", "apache-zookeeper-3.9.3-bin.tar.gz")
     found = {"h1": status("0.1.0", "0.1.0-aaaaaaaa")}
-    pending = [("link /opt/mesos/current", "link to 0.2.0-bbbbbbbb"), ("archive /opt/zookeeper", "unpack")]
+    pending = [("link /opt/mesos/current", "0.2.0-bbbbbbbb"), ("archive /opt/zookeeper", "unpack")]
     assert [*versions.forward(cluster, plan(*pending), found, {})] == [
         "Mesos: 0.1.0 → 0.2.0",
         "ZooKeeper: 3.8.0 → 3.9.3",

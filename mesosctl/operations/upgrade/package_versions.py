@@ -104,7 +104,7 @@ def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
         words = " ".join(f"{name}={version}" for name, version in wanted[host.name].items())
         exports = "".join(f"export {name}={sh(value)}\n" for name, value in environment(cluster))
         variables = {"manager": run.facts[host.name].package_manager, "wanted": words}
-        return exports + script("operations/package_versions.sh", variables)
+        return exports + script("operations/upgrade/package_versions.sh", variables)
 
     hosts = [host for host in run.alive if wanted.get(host.name)]
     return {name: read(answer) for name, answer in ask(run, "package versions", body, hosts=hosts).items()}

@@ -3,7 +3,7 @@
 An upgrade is what `bootstrap` does for ZooKeeper, Mesos and Marathon, and before it each host keeps the files that will
 change (`mesosctl.tasks.former_version`). A rollback puts those files back and restarts what has read them, in the same
 order. OS packages change on a host right before the service that runs from them restarts
-(`mesosctl.operations.package_versions`).
+(`mesosctl.operations.upgrade.package_versions`).
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.operations.package_versions import SOFTWARE, HostPackages, Versions, look, turn
+from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, components, former_version
 from mesosctl.tasks.mesos.package import CURRENT, links
@@ -191,7 +191,7 @@ def former(run: Run) -> Former:
     """Ask the hosts of a run what they have kept."""
     run.gather()
     head = script(
-        "operations/rollback.sh",
+        "operations/upgrade/rollback.sh",
         {"release": CURRENT, "former_release": FORMER_LINK, "zookeeper": zookeeper_package.HOME},
     )
     answers = ask(run, "former version", lambda host: head)

@@ -1,0 +1,89 @@
+"""Clients of one cluster's Marathon, masters and agents, with its certificate authority and logins."""
+
+from __future__ import annotations
+
+import functools
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from mesosctl.apps.client import MarathonClient
+    from mesosctl.apps.master import Master
+    from mesosctl.model import Cluster
+    from mesosctl.transport.http import HttpServer, Login
+    from mesosctl.transport.ssh import Forwarder
+
+
+class ClusterApis:
+    """Creates each client on first use, so that commands import only what they need.
+
+    `url` and `login` replace the inventory's address and login of Marathon. With `via_ssh` all connections go through
+    a host of the cluster.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster | None,
+        *,
+        url: str | None = None,
+        login: Login | None = None,
+        ca_file: Path | None = None,
+        via_ssh: bool = False,
+    ) -> None:
+        self._cluster = cluster
+        self._url = url
+        self._login = login
+        self._ca_file = ca_file
+        self._via_ssh = via_ssh
+
+    @property
+    def cluster(self) -> Cluster | None:
+        return self._cluster
+
+    @property
+    def login(self) -> Login | None:
+        """The login for Marathon."""
+        from mesosctl.apps import endpoints
+
+        return self._login or (endpoints.login(self.cluster) if self.cluster else None)
+
+    @functools.cached_property
+    def marathon(self) -> MarathonClient:
+        from mesosctl.apps import endpoints
+        from mesosctl.apps.client import MarathonClient
+
+        urls = [self._url] if self._url else endpoints.urls(self.cluster) if self.cluster else []
+        return MarathonClient([self._server(url, self.login) for url in urls])
+
+    def master(self) -> Master:
+        """The leading master of the inventory's cluster."""
+        from mesosctl.apps import endpoints
+        from mesosctl.apps.master import Master
+        from mesosctl.model import Role
+
+        login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
+        return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+
+    def close(self) -> None:
+        """End the connections over SSH."""
+        if forwarder := self.__dict__.get("_forwarder"):
+            forwarder.close()
+
+    def _server(self, url: str, login: Login | None) -> HttpServer:
+        from mesosctl.apps import endpoints
+        from mesosctl.transport.http import HttpServer
+
+        if self.cluster and not self._ca_file:
+            endpoints.require_secrets(self.cluster)
+        dial = self._forwarder.dial if self._forwarder else None
+        authorities = endpoints.authorities(self.cluster)
+        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial)
+
+    @functools.cached_property
+    def _forwarder(self) -> Forwarder | None:
+        if not self.cluster or not (self._via_ssh or any(host.ssh.address for host in self.cluster.hosts)):
+            return None
+        from mesosctl.model import Role
+        from mesosctl.transport.ssh import Forwarder
+
+        return Forwarder(self.cluster, next(iter(self.cluster.with_role(Role.MARATHON)), self.cluster.hosts[0]))

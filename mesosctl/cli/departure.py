@@ -1,0 +1,97 @@
+"""What `drain`, `remove` and `replace` share: their options, and how they show a host that leaves."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import click
+
+from mesosctl.apps.drain_plan import Moves
+from mesosctl.cli import outcome
+from mesosctl.cli.app_connection import connection_options
+from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
+from mesosctl.cli.session import Session, exit_code
+from mesosctl.errors import ExitCode
+from mesosctl.model import Role
+from mesosctl.operations.drain import TIMEOUT
+from mesosctl.operations.remove import Departure, FinishDeparture
+from mesosctl.text import plural
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+host_options = run_options_without("limit", "timeout", "output")
+timeout_option = click.option(
+    "--timeout",
+    type=click.FloatRange(min=1),
+    default=TIMEOUT,
+    show_default=True,
+    metavar="SECONDS",
+    help="How long each app may take to start its replacements.",
+)
+
+
+def departure_options(host: str) -> Callable[[Function], Function]:
+    """The options of commands that take a host out; `host` is its name in their usage."""
+    force = click.option(
+        "--force", is_flag=True, help=f"{host} is lost for good: do not connect to it, and replace its tasks at once."
+    )
+    return lambda function: force(
+        dry_run_option(yes_option(timeout_option(host_options(connection_options(function)))))
+    )
+
+
+def note_moves(plan: Moves | None) -> None:
+    """Put into the command's document what moves, and what is killed. Without a plan that is nothing."""
+    outcome.note(apps=[], frameworks=plan.others if plan else [])
+    for move in plan.moves if plan else ():
+        item = outcome.add("apps", id=move.app, instances=move.instances, tasks=move.tasks, killed=bool(move.killed))
+        item.update(reason=move.reason, replaced=len(move.replaced), waits=move.waits)
+
+
+def show_moves(plan: Moves) -> None:
+    """Print what moves, and what is killed."""
+    killed = click.style("killed", fg="red")
+    for move in plan.moves:
+        if move.replaced:
+            click.echo(f"  {move.app}  {len(move.replaced)} of {move.instances}: replaced elsewhere first")
+        if move.killed:
+            click.echo(f"  {move.app}  {move.killed} of {move.instances}: {killed}\n    {move.reason}")
+        if move.waits:
+            click.echo(f"    {click.style('has to wait', fg='yellow')}: {move.waits}")
+    for name in plan.others:
+        click.echo(f"  {name}: {killed}\n    this framework decides how to replace its tasks")
+    if not plan.moves and not plan.others:
+        click.echo(f"{plan.agent.hostname} runs no tasks")
+
+
+def show_departure(plan: Departure, session: Session) -> None:
+    """Print what will happen to a host that leaves, and put it into the command's document."""
+    host, name = plan.host, plan.host.name
+    outcome.note(cluster=session.cluster.name, host=name, roles=sorted(host.roles), force=plan.force)
+    outcome.note(zookeeper_members=list(plan.zookeeper_members))
+    note_moves(plan.moves)
+    if plan.moves:
+        show_moves(plan.moves)
+    elif host.has(Role.AGENT) and not plan.force:
+        click.echo(f"  the agent of {name} is not registered: tasks that still run there will be killed")
+    if plan.volumes:
+        click.echo(f"  {plural(plan.volumes, 'persistent volume')}: {click.style('deleted', fg='red')}")
+    if host.has(Role.ZOOKEEPER):
+        click.echo(f"  ZooKeeper: {name} will leave; then the members are {', '.join(plan.zookeeper_members)}")
+    if plan.force:
+        click.echo(f"  {name} will not be contacted; its tasks will be replaced at once")
+    else:
+        click.echo(f"  {name}: everything that mesosctl installed will be removed, with all data and logs")
+    lost = ", and its address added to the lost_hosts, which no other host answers" if plan.force else ""
+    click.echo(f"  {session.cluster.path.name}: {name} will be deleted{lost}")
+
+
+def finish_departure(session: Session, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
+    outcome.note(cluster=session.cluster.name, host=name)
+    click.echo(f"{name} has already left the inventory; this will update the other hosts.")
+    done = session.perform(FinishDeparture(action, name), yes=yes, dry_run=dry_run)
+    if dry_run and done.report:
+        return exit_code(done.report)
+    click.echo(f"\n{name} is removed. Next: mesosctl status")
+    return ExitCode.OK

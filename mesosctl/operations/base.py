@@ -1,0 +1,105 @@
+"""The interface of an operation, and the operation that only takes hosts through steps."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, fields
+from typing import Any, Generic, TypeVar
+
+from mesosctl.engine.step import Step
+from mesosctl.model import Host
+from mesosctl.operations.context import Context
+from mesosctl.report import Report, Status
+from mesosctl.resources.program import Mode
+
+Precondition = Callable[[Context], None]
+"""Raises MesosctlError if the surveyed cluster is not fit for an operation."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Plan:
+    """What an operation will do. Operations add fields of their own."""
+
+    pending: bool = True
+    """False if there is nothing to do."""
+    question: str = ""
+    """What the operator has to confirm; "" if the operation needs no confirmation."""
+    answer: str = ""
+    """A word that the operator has to type instead of yes."""
+    steps: Sequence[Step] = ()
+    report: Report | None = None
+    """The dry run of the steps, if one was made."""
+
+    def fields(self) -> dict[str, Any]:
+        """The fields, to build a plan that has more of them."""
+        return {field.name: getattr(self, field.name) for field in fields(self)}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Outcome:
+    """What an operation has done. Operations add fields of their own."""
+
+    report: Report | None = None
+    """The run whose summary and exit code stand for the whole operation, if there is one."""
+
+
+P = TypeVar("P", bound=Plan)
+R = TypeVar("R", bound=Outcome)
+
+
+class Operation(ABC, Generic[P, R]):
+    """One command's change to a cluster. If it is interrupted anywhere, performing it again must finish it."""
+
+    action: str
+    """Its name in locks, reports and the audit log."""
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        """The hosts that are locked before the plan is made."""
+        return context.limit.hosts
+
+    def lost(self) -> Sequence[str]:
+        """The hosts that must not be contacted at all."""
+        return ()
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return ()
+
+    @abstractmethod
+    def plan(self, context: Context) -> P:
+        """Find out what has to be done, and change nothing. Raises RefusedError if it must not be done."""
+
+    @abstractmethod
+    def apply(self, plan: P, context: Context) -> R:
+        """Carry out the plan. Raises MesosctlError, unless the outcome's report tells of the failure."""
+
+
+@dataclass(kw_only=True)
+class StepsOperation(Operation[Plan, Outcome]):
+    """Takes the selected hosts through steps in one run. Its plan is a dry run of the same steps."""
+
+    action: str
+    steps: Sequence[Step]
+    question: str = ""
+    revert: bool = False
+    guarded: bool = False
+    """Whether the safety checks come first."""
+
+    def plan(self, context: Context) -> Plan:
+        return planned(context, self.steps, self.question, revert=self.revert, guarded=self.guarded)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        mode = Mode(write=True, revert=self.revert, diff=context.diff)
+        return Outcome(report=context.execute(self.steps, mode, guarded=self.guarded, final=True))
+
+
+def planned(
+    context: Context, steps: Sequence[Step], question: str, *, revert: bool = False, guarded: bool = True
+) -> Plan:
+    """The plan to take the hosts through steps. It has no dry run if nobody would read it: that doubles the time."""
+    in_order = steps[::-1] if revert else steps
+    if not context.preview:
+        return Plan(steps=in_order)
+    report = context.execute(steps, Mode(write=False, revert=revert, diff=context.diff), guarded=guarded)
+    pending = bool(report.count(Status.PENDING)) and not report.interrupted
+    return Plan(pending=pending, question=question, steps=in_order, report=report)

@@ -1,0 +1,285 @@
+"""What an operation works with: the cluster, its hosts and its APIs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, contextmanager
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from mesosctl.engine.limit import Limit
+from mesosctl.engine.lock import ClusterLock
+from mesosctl.engine.run import Options, Run
+from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.inventory.load import read_bytes
+from mesosctl.model import Cluster, Host, Keys, Secret
+from mesosctl.operations import workflow
+from mesosctl.operations.events import Events
+from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
+from mesosctl.resources.program import Mode
+from mesosctl.settings.problem import InvalidInventory
+from mesosctl.transport import Transport
+
+if TYPE_CHECKING:
+    from mesosctl.apps.apis import ClusterApis
+    from mesosctl.operations.offline import BundleSource
+
+CONTROL_MACHINE = "(control machine)"
+"""Stands for a host where the audit log lists a changed inventory or key."""
+
+
+def over_ssh(cluster: Cluster) -> Transport:
+    from mesosctl.transport.ssh import SshTransport  # importing Paramiko takes longer than many commands
+
+    return SshTransport(cluster)
+
+
+def apis_over_ssh(cluster: Cluster) -> ClusterApis:
+    from mesosctl.apps.apis import ClusterApis
+
+    return ClusterApis(cluster, via_ssh=True)
+
+
+@dataclass(frozen=True, slots=True)
+class Passwords:
+    """The passwords for SSH and sudo that the operator typed."""
+
+    login: Secret | None = None
+    sudo: Secret | None = None
+
+    def given_to(self, cluster: Cluster, hosts: Sequence[Host]) -> Cluster:
+        """The cluster in which these hosts have the passwords, unless the inventory gives them others."""
+        if not (self.login or self.sudo):
+            return cluster
+        names = {host.name for host in hosts}
+        return replace(cluster, hosts=tuple(self._of(host) if host.name in names else host for host in cluster.hosts))
+
+    def _of(self, host: Host) -> Host:
+        ssh = replace(
+            host.ssh,
+            password=host.ssh.password or self.login,
+            sudo_password=host.ssh.sudo_password or self.sudo,
+            sudo=host.ssh.sudo or (self.sudo is not None and host.ssh.user != "root"),
+        )
+        return replace(host, ssh=ssh)
+
+
+@dataclass(slots=True)
+class Ledger:
+    """The course of one operation. All its contexts share it, and the runner acts on it."""
+
+    lock: ClusterLock | None = None
+    """None in a dry run."""
+    writable: bool = False
+    """True while the plan is applied."""
+    facts: dict[str, Facts] = field(default_factory=dict)
+    """Of the surveyed hosts, as they were before the operation changed them."""
+    unreachable: dict[str, HostFailure] = field(default_factory=dict)
+    survey: Run | None = None
+    """The survey while its facts still hold. Runs use them and its connections instead of asking again."""
+    reports: list[Report] = field(default_factory=list)
+    """Everything that was written."""
+    sources: dict[Path, BundleSource] = field(default_factory=dict)
+
+    @property
+    def has_changed(self) -> bool:
+        return any(report.count(Status.CHANGED) for report in self.reports)
+
+    def end_survey(self) -> None:
+        if self.survey:
+            self.survey.close()
+        self.survey = None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Context:
+    """A cluster and the hosts that are selected. `on` and the `with_…` methods give other views of the operation."""
+
+    cluster: Cluster
+    limit: Limit
+    action: str = ""
+    options: Options = field(default_factory=Options)
+    events: Events = field(default_factory=Events)
+    accepted: Collection[str] = ()
+    """The ids of the safety checks that the operator overrides."""
+    preview: bool = False
+    """Whether somebody will read the plan before it is applied."""
+    diff: bool = False
+    """Whether reports have diffs."""
+    passwords: Passwords = field(default_factory=Passwords)
+    connect: Callable[[Cluster], Transport] = over_ssh
+    open_apis: Callable[[Cluster], ClusterApis] = apis_over_ssh
+    ledger: Ledger = field(default_factory=Ledger)
+
+    def on(self, *hosts: Host) -> Context:
+        return replace(self, limit=replace(self.limit, hosts=hosts))
+
+    def with_cluster(self, cluster: Cluster) -> Context:
+        """Another state of the cluster, with all its hosts selected."""
+        return replace(self, cluster=cluster, limit=Limit(hosts=cluster.hosts, stages=None))
+
+    def with_inventory(self, text: bytes) -> Context:
+        """The cluster as an edited inventory declares it, with the present keys and secrets of this machine."""
+        loaded = read_bytes(text, self.cluster.path)
+        if loaded.cluster is None:
+            raise InvalidInventory(self.cluster.path, loaded.problems)
+        return self.with_cluster(self.passwords.given_to(loaded.cluster, loaded.cluster.hosts))
+
+    def with_keys(self, keys: Keys) -> Context:
+        return replace(self, cluster=replace(self.cluster, keys=keys))
+
+    def accepting(self, *ids: str) -> Context:
+        return replace(self, accepted=(*self.accepted, *ids))
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether all hosts are selected."""
+        return len(self.limit.hosts) == len(self.cluster.hosts)
+
+    @property
+    def facts(self) -> Mapping[str, Facts]:
+        """What the survey found on the hosts that it reached: the selected ones, and the cluster's servers."""
+        return self.ledger.facts
+
+    @property
+    def source(self) -> BundleSource | None:
+        """The bundle that packages come from, None if the hosts have package sources."""
+        path, sources = self.cluster.bundle, self.ledger.sources
+        if path and path not in sources:
+            from mesosctl.operations.offline import BundleSource
+
+            sources[path] = BundleSource(path)
+        return sources[path] if path else None
+
+    @contextmanager
+    def apis(self) -> Iterator[ClusterApis]:
+        """Clients of the leading master and of Marathon."""
+        apis = self.open_apis(self.cluster)
+        try:
+            yield apis
+        finally:
+            apis.close()
+
+    def survey(self, locked: Sequence[Host], others: Sequence[Host] = ()) -> None:
+        """Gather the facts of hosts, and lock the first of them. Raises RefusedError if another run has a lock."""
+        self.ledger.end_survey()
+        hosts = list({host.name: host for host in (*locked, *others)}.values())
+        with self.on(*hosts)._watch([], quiet=True) as listener:
+            run = self.ledger.survey = self._new_run(self.connect(self.cluster), hosts, listener, self.ledger.lock)
+            run.gather(unlocked={host.name for host in others} - {host.name for host in locked})
+        self.ledger.facts.update(run.facts)
+        self.ledger.unreachable.update(run.report.failures)
+
+    def execute(self, steps: Sequence[Step], mode: Mode, *, guarded: bool = True, final: bool = False) -> Report:
+        """Take the selected hosts through the steps; see `workflow.execute`. Returns the report, also after Ctrl-C.
+
+        With `final` the operation is done with these hosts, and their last program releases their locks. That saves a
+        round trip, and is the only way if the run removes the key that we log in with.
+        """
+        stages = [step.stage.name for step in steps]
+        with self._run(stages, writes=mode.write, quiet=not mode.write, final=final) as run:
+            try:
+                workflow.execute(run, steps, mode, guarded=guarded, accepted=self.accepted, source=self.source)
+            except KeyboardInterrupt:
+                run.report.interrupted = True
+        self.events.ran(run.report, writes=mode.write)
+        return run.report
+
+    def run(
+        self, *, writes: bool = False, final: bool = False, transport: Transport | None = None
+    ) -> AbstractContextManager[Run]:
+        """A run on the selected hosts for programs that are not steps. It may log in with another `transport`."""
+        return self._run([], writes=writes, quiet=True, final=final, transport=transport)
+
+    def log_in(self, transport: Transport) -> Report:
+        """Log in to the selected hosts with another transport, and do nothing else there."""
+        with self.run(transport=transport) as run:
+            run.on_hosts("login", run.hosts, lambda host: run.connection(host).close())
+        return run.report
+
+    def changing(self, change: str, host: str = CONTROL_MACHINE) -> None:
+        """Record a change that is not made by a run: one through an API, or on the control machine."""
+        self._begin_writing()
+        self.ledger.end_survey()
+        stage = StageResult(stage=self.action, results=[Result(resource=change, status=Status.CHANGED)])
+        hosts = {host: HostReport(host=host, stages=[stage])}
+        self.ledger.reports.append(Report(run_id="", cluster=self.cluster.name, action=self.action, hosts=hosts))
+
+    def write_inventory(self, text: bytes) -> Context:
+        """Replace the inventory. Returns the context of the cluster that it declares."""
+        from mesosctl.inventory import edit
+
+        edited = self.with_inventory(text)
+        self.changing(self.cluster.path.name)
+        edit.write(self.cluster.path, text)
+        return edited
+
+    def _begin_writing(self) -> None:
+        if not self.ledger.writable:
+            raise RuntimeError(f"the plan of {self.action} tried to change something")
+
+    @contextmanager
+    def _run(
+        self,
+        stages: Sequence[str],
+        *,
+        writes: bool,
+        quiet: bool,
+        final: bool = False,
+        transport: Transport | None = None,
+    ) -> Iterator[Run]:
+        ledger = self.ledger
+        if writes:
+            self._begin_writing()
+            if new := [host for host in self.limit.hosts if host.name not in {*ledger.facts, *ledger.unreachable}]:
+                self.survey(new)
+        survey = ledger.survey if ledger.survey and not transport and ledger.survey.cluster == self.cluster else None
+        with self._watch(stages, quiet=quiet) as listener:
+            through = survey.transport if survey else transport or self.connect(self.cluster)
+            run = self._new_run(through, self.limit.hosts, listener, ledger.lock if writes else None, final=final)
+            if survey:
+                run.follow(survey)
+            if writes:
+                ledger.reports.append(run.report)
+            try:
+                with run:
+                    yield run
+            finally:
+                if writes or run.report.interrupted:
+                    ledger.end_survey()
+
+    def _new_run(
+        self,
+        transport: Transport,
+        hosts: Sequence[Host],
+        listener: ReportListener,
+        lock: ClusterLock | None,
+        *,
+        final: bool = False,
+    ) -> Run:
+        return Run(
+            self.cluster,
+            transport,
+            action=self.action,
+            lock=lock,
+            final=final,
+            hosts=hosts,
+            listener=listener,
+            options=self.options,
+        )
+
+    def _watch(self, stages: Sequence[str], *, quiet: bool) -> AbstractContextManager[ReportListener]:
+        names = [host.name for host in self.limit.hosts]
+        return self.events.watch(f"{self.action} {self.cluster.name}", names, stages, quiet=quiet)
+
+
+def expect(report: Report, fix: str) -> None:
+    """Raise MesosctlError if a host failed, and KeyboardInterrupt after Ctrl-C."""
+    if report.interrupted:
+        raise KeyboardInterrupt
+    for name, failure in report.failures.items():
+        advice = "\n  ".join(filter(None, (failure.fix, fix)))
+        raise MesosctlError(f"{failure.cause}: {failure.message}", where=name, fix=advice)

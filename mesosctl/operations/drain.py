@@ -1,0 +1,87 @@
+"""`drain` and `undrain`: take an agent out of service, and back. `mesosctl.apps.drain` moves the tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from mesosctl.apps import drain_plan
+from mesosctl.apps.drain import Drain
+from mesosctl.errors import UsageError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+
+TIMEOUT = 600.0
+"""Seconds that each app may take to start its replacements."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DrainPlan(Plan):
+    moves: drain_plan.Moves
+
+
+@dataclass
+class DrainAgent(Operation[DrainPlan, Outcome]):
+    host: Host
+    timeout: float = TIMEOUT
+    action = "drain"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return [self.host]
+
+    def plan(self, context: Context) -> DrainPlan:
+        with draining(context, self.host) as drain:
+            moves = drain.plan()
+        pending = moves.agent.state != "DRAINED" or bool(moves.moves)
+        return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
+
+    def apply(self, plan: DrainPlan, context: Context) -> Outcome:
+        move_tasks(context, self.host, plan.moves, self.timeout)
+        return Outcome()
+
+
+@dataclass
+class UndrainAgent(Operation[Plan, Outcome]):
+    host: Host
+    action = "undrain"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return [self.host]
+
+    def plan(self, context: Context) -> Plan:
+        with draining(context, self.host) as drain, context.apis() as apis:
+            is_drained = drain.is_unfinished or apis.master().agent(self.host).deactivated
+        return Plan(pending=is_drained)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        with draining(context, self.host) as drain:
+            drain.undo()
+        context.changing("agent reactivated", self.host.name)
+        return Outcome()
+
+
+def agent_named(cluster: Cluster, name: str) -> Host:
+    """Raises UsageError."""
+    if not cluster.has_host(name) or not cluster.host(name).has(Role.AGENT):
+        agents = ", ".join(host.name for host in cluster.with_role(Role.AGENT))
+        raise UsageError(f"the inventory has no agent {name}", fix=f"known: {agents}")
+    return cluster.host(name)
+
+
+@contextmanager
+def draining(context: Context, host: Host, timeout: float = TIMEOUT) -> Iterator[Drain]:
+    with context.apis() as apis:
+        marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
+        yield Drain(apis.master(), marathon, context.cluster, host, timeout)
+
+
+def move_tasks(context: Context, host: Host, confirmed: drain_plan.Moves, timeout: float) -> None:
+    def tell(change: str) -> None:
+        context.changing(change, host.name)
+        context.events.say(change)
+
+    with draining(context, host, timeout) as drain:
+        drain.run(confirmed, tell)
+    context.changing("agent drained", host.name)

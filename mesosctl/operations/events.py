@@ -1,0 +1,32 @@
+"""How an operation talks to whoever started it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import AbstractContextManager, nullcontext
+
+from mesosctl.errors import RefusedError
+from mesosctl.report import Report, ReportListener, Silent
+
+
+class Events:
+    """Shows nothing and confirms nothing. The command line overrides every method."""
+
+    def watch(
+        self, title: str, hosts: Sequence[str], stages: Sequence[str], *, quiet: bool
+    ) -> AbstractContextManager[ReportListener]:
+        """A listener for one run. `quiet` is for a run whose result matters more than its progress."""
+        return nullcontext(Silent())
+
+    def ran(self, report: Report, *, writes: bool) -> None:
+        """A run of steps has ended."""
+
+    def say(self, text: str) -> None:
+        """Report progress."""
+
+    def warn(self, text: str) -> None:
+        """Report something that went wrong, or may."""
+
+    def confirm(self, question: str, answer: str) -> None:
+        """Raise MesosctlError unless the operator says yes, or types the `answer` if there is one."""
+        raise RefusedError("nothing was changed")

@@ -1,0 +1,124 @@
+"""Installs, replaces and removes the cluster's SSH keys without locking anybody out. `key_files` has their files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+
+from mesosctl import tasks
+from mesosctl.engine.step import Step
+from mesosctl.errors import RefusedError
+from mesosctl.model import Keys
+from mesosctl.model.state import ClusterState
+from mesosctl.operations import key_files
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import all_hosts_selected
+from mesosctl.report import Report
+from mesosctl.resources.program import APPLY
+from mesosctl.text import host_list
+
+ACCESS = tasks.stage("access")
+STEPS = [Step(ACCESS, partial(tasks.resources_of, ACCESS))]
+NO_WAY_IN = ("authentication", "passphrase")
+"""Causes of a failed login that a key or a password can solve."""
+
+
+class PushKeys(Operation[Plan, Outcome]):
+    action = "keys push"
+
+    def plan(self, context: Context) -> Plan:
+        keys = context.cluster.keys
+        return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        return Outcome(report=_install(context, key_files.ensure(context.cluster), final=True))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RotatedKeys(Outcome):
+    adopted: bool
+    """Whether the new keys are in use."""
+
+
+class RotateKeys(Operation[Plan, RotatedKeys]):
+    """Installs new keys next to the old ones, tries them on every host, and only then removes the old ones."""
+
+    action = "keys rotate"
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [all_hosts_selected("keys are rotated on all hosts at once")]
+
+    def plan(self, context: Context) -> Plan:
+        old = context.cluster.keys
+        replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
+        return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced))
+
+    def apply(self, plan: Plan, context: Context) -> RotatedKeys:
+        from mesosctl.transport.ssh import OnlyKey
+
+        cluster = context.cluster
+        report = _install(context, key_files.stage(cluster))
+        if not report.failed:
+            logins = context.log_in(OnlyKey(cluster, key_files.staged_operator_key(cluster)))
+            for name, failure in logins.failures.items():
+                report.hosts[name].failure = failure
+        if report.failed:
+            return RotatedKeys(report=report, adopted=False)
+        return RotatedKeys(report=_install(context, key_files.adopt(cluster), final=True), adopted=True)
+
+
+@dataclass
+class RevokeOperator(Operation[Plan, Outcome]):
+    """Removes the key of another operator, given as its line or its file."""
+
+    key: str
+    action = "keys revoke"
+
+    def plan(self, context: Context) -> Plan:
+        return _preview(context, key_files.revoke_operator(context.cluster, self.key, store=False))
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        return Outcome(report=_install(context, key_files.revoke_operator(context.cluster, self.key), final=True))
+
+
+@dataclass
+class RevokeKeys(Operation[Plan, Outcome]):
+    """Removes both keys from the hosts, and from this machine once no host has them."""
+
+    action = "keys revoke"
+
+    def plan(self, context: Context) -> Plan:
+        if hosts := locked_out(context):
+            raise RefusedError(
+                f"without the cluster's key nobody can log in to {host_list(sorted(hosts), 60)}; nothing was changed",
+                fix="install another key there, or name one (ssh.key) or a password (ssh.password) in the inventory",
+            )
+        question = f"Remove the keys of {context.cluster.name} from {len(context.limit.hosts)} hosts?"
+        return replace(_preview(context, key_files.revoked(context.cluster)), question=question)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        report = _install(context, key_files.revoked(context.cluster), final=True)
+        if not report.failed and context.is_whole:
+            key_files.remove(context.cluster)
+        return Outcome(report=report)
+
+
+def locked_out(context: Context) -> frozenset[str]:
+    """The selected hosts to which nobody could log in without the operator's key."""
+    if not ClusterState(context.cluster.state_dir).operator_key.exists():
+        return frozenset()
+    from mesosctl.transport.ssh import WithoutOperatorKey
+
+    failures = context.log_in(WithoutOperatorKey(context.cluster)).failures
+    return frozenset(name for name, failure in failures.items() if failure.cause in NO_WAY_IN)
+
+
+def _preview(context: Context, keys: Keys) -> Plan:
+    """The keys on this machine may have to change although no host has anything to change."""
+    return replace(planned(replace(context.with_keys(keys), diff=True), STEPS, "", guarded=False), pending=True)
+
+
+def _install(context: Context, keys: Keys, *, final: bool = False) -> Report:
+    return context.with_keys(keys).execute(STEPS, APPLY, guarded=False, final=final)

@@ -1,0 +1,75 @@
+"""What operations require of a cluster before they begin. Each precondition judges the runner's survey."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Host, Role
+from mesosctl.operations.base import Precondition
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.tasks import STAGES
+from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.status import majority
+from mesosctl.text import host_list
+
+LOST = "If a host is lost for good: mesosctl replace HOST NEW=ADDRESS --force, or mesosctl remove HOST --force"
+
+
+def all_hosts_selected(why: str) -> Precondition:
+    def check(context: Context) -> None:
+        if not context.is_whole:
+            raise RefusedError(why, fix="leave out --limit")
+
+    return check
+
+
+def reachable(*roles: Role) -> Precondition:
+    """All hosts with one of these roles must answer; without roles, all hosts."""
+
+    def check(context: Context) -> None:
+        hosts = [host for host in context.cluster.hosts if not roles or host.roles & set(roles)]
+        if silent := _silent(context, hosts):
+            failure = context.ledger.unreachable[silent[0]]
+            raise MesosctlError(
+                f"{host_list(silent, 60)} cannot be reached; nothing was changed\n"
+                f"  {silent[0]}: {failure.cause}: {failure.message}",
+                fix="\n  ".join(filter(None, (failure.fix, LOST))),
+            )
+
+    return check
+
+
+def spare_voter(context: Context) -> None:
+    """Every running service that votes must keep its quorum while one of its members restarts."""
+    voting = {stage.quorum_role for stage in STAGES}
+    refusals = []
+    for component in (each for each in COMPONENTS if each.role in voting):
+        voters = context.cluster.with_role(component.role)
+        silent = _silent(context, voters)
+        is_running = any(component.service in facts.running for facts in context.facts.values())
+        if is_running and len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters)):
+            what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
+            fix = f"bring it back first. {LOST}"
+            refusals.append(Refusal(id="no-spare-voter", where=host_list(silent, 60), what=what, fix=fix))
+    refuse(refusals)
+
+
+def quorum_without(leaving: str) -> Precondition:
+    """A majority of the ZooKeeper servers that stay must answer: otherwise they cannot agree on any change."""
+
+    def check(context: Context) -> None:
+        staying = [host for host in context.cluster.with_role(Role.ZOOKEEPER) if host.name != leaving]
+        silent = _silent(context, staying)
+        if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
+            what = f"cannot be reached, so ZooKeeper would have no quorum without {leaving}"
+            fix = "bring it back first. If most ZooKeeper servers are lost for good: mesosctl recover quorum"
+            refuse([Refusal(id="no-quorum", where=host_list(silent, 60), what=what, fix=fix)])
+
+    return check
+
+
+def _silent(context: Context, hosts: Sequence[Host]) -> list[str]:
+    return [host.name for host in hosts if host.name in context.ledger.unreachable]

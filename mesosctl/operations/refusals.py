@@ -1,0 +1,31 @@
+"""Turns the findings of the safety checks into the error that stops an operation."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+
+from mesosctl.errors import RefusedError, checks_page
+from mesosctl.tasks.refusal import Refusal
+
+
+class SafetyRefusal(RefusedError):
+    """Safety checks have failed. `command` is the one whose `--accept` overrides them."""
+
+    def __init__(self, refusals: Sequence[Refusal], command: str) -> None:
+        self.refusals = refusals
+        self._command = command
+        super().__init__(self.text("refused, nothing was changed"))
+
+    def text(self, headline: str) -> str:
+        return "\n".join([f"{headline} ({checks_page()} explains the ids):", *map(self._lines, self.refusals)])
+
+    def _lines(self, refusal: Refusal) -> str:
+        where = f"{refusal.where}: " if refusal.where else ""
+        override = f"\n    to do it anyway: mesosctl {self._command} --accept {refusal.id}"
+        return f"  - {where}{refusal.what} [{refusal.id}]\n    {refusal.fix}{override * refusal.may_be_accepted}"
+
+
+def refuse(refusals: Iterable[Refusal], accepted: Collection[str] = (), *, command: str = "bootstrap") -> None:
+    """Raise SafetyRefusal for all refusals except those that may be overridden, and whose ids are `accepted`."""
+    if left := [each for each in refusals if not (each.may_be_accepted and each.id in accepted)]:
+        raise SafetyRefusal(left, command)

@@ -1,0 +1,221 @@
+"""`remove`: takes a host out of the cluster for good.
+
+The steps: move its tasks, let its ZooKeeper server leave the ensemble, undo everything on it, take it out of the
+inventory, and tell the other hosts. Each can be repeated, so the operation continues after an interruption.
+"""
+
+from __future__ import annotations
+
+import socket
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from mesosctl.apps.drain_plan import Moves
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inventory import edit
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.state import ClusterState
+from mesosctl.operations import reset, workflow
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
+from mesosctl.operations.keys import locked_out
+from mesosctl.operations.preconditions import quorum_without
+from mesosctl.private_files import state_folder
+from mesosctl.resources.program import APPLY, PLAN, Mode
+
+AGAIN = "then run this again"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Departure(Plan):
+    host: Host
+    force: bool
+    """The host is lost for good, and is not contacted."""
+    inventory: bytes
+    """Its text without the host."""
+    zookeeper_members: Sequence[str]
+    """Those that stay."""
+    moves: Moves | None = None
+    """None if the host has no agent that a master knows."""
+    volumes: int = 0
+
+
+@dataclass
+class Remove(Operation[Departure, Outcome]):
+    host: Host
+    force: bool = False
+    timeout: float = TIMEOUT
+    action = "remove"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return [host for host in context.cluster.hosts if not (self.force and host.name == self.host.name)]
+
+    def lost(self) -> Sequence[str]:
+        return [self.host.name] if self.force else []
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [quorum_without(self.host.name)]
+
+    def plan(self, context: Context) -> Departure:
+        return departure(context, self.host, force=self.force)
+
+    def apply(self, plan: Departure, context: Context) -> Outcome:
+        depart(context, plan, self.timeout)
+        return Outcome()
+
+
+@dataclass
+class FinishDeparture(Operation[Plan, Outcome]):
+    """Updates the other hosts after an operation has deleted a host from the inventory, and was interrupted."""
+
+    action: str
+    name: str
+
+    def plan(self, context: Context) -> Plan:
+        plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")
+        if plan.report:
+            expect(plan.report, AGAIN)
+        return replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        update_other_hosts(context, self.name)
+        return Outcome()
+
+
+def departure(
+    context: Context, host: Host, *, force: bool = False, inventory: bytes | None = None, successor: str = ""
+) -> Departure:
+    """What has to happen for a host to leave. Raises RefusedError if it cannot.
+
+    `inventory` is the text that the file will have before that, and `successor` a host that will have joined by then.
+    """
+    path = context.cluster.path
+    text = edit.without_host(path, host.name, inventory)
+    if force:
+        text = edit.with_lost_host(path, text, address_of(host))
+    after = context.with_inventory(text)
+    plan = Departure(
+        question=f"Remove {host.name}?",
+        host=host,
+        force=force,
+        inventory=text,
+        zookeeper_members=[member.name for member in after.cluster.with_role(Role.ZOOKEEPER)],
+    )
+    if not force:
+        alone = context.on(host)
+        steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
+        report = alone.execute(steps, Mode(write=False, revert=True), guarded=False)
+        expect(report, f"if {host.name} is lost for good: --force")
+        if host.has(Role.AGENT):
+            plan = _with_agent(plan, alone, successor)
+    after.execute(workflow.steps_for(after.limit), PLAN)  # the safety checks may refuse
+    return plan
+
+
+def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
+    with context.run() as run:
+        run.gather()
+    expect(run.report, AGAIN)
+    agent = run.facts[plan.host.name].mesos
+    plan = replace(plan, volumes=agent.volumes)
+    try:
+        with context.apis() as apis:
+            is_registered = apis.master().find(plan.host) is not None
+    except MesosctlError:
+        if agent.tasks:
+            raise  # they could be moved, once a master responds
+        return plan
+    if not is_registered:
+        return plan
+    with draining(context, plan.host) as drain:
+        return replace(plan, moves=drain.plan(successor))
+
+
+def depart(context: Context, plan: Departure, timeout: float) -> None:
+    """Move the host's tasks, undo everything on it, and remove it from the inventory and the other hosts' files."""
+    host = plan.host
+    if plan.force:
+        mark_gone(context, host)
+    else:
+        if plan.moves:
+            move_tasks(context, host, plan.moves, timeout)
+        else:
+            _cancel_drain(context, host)
+        _leave_ensemble(context, host)
+        _undo(context.on(host), host)
+    update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
+
+
+def _leave_ensemble(context: Context, leaving: Host) -> None:
+    if not leaving.has(Role.ZOOKEEPER):
+        return
+    idle = replace(leaving, roles=leaving.roles - {Role.ZOOKEEPER}, zookeeper_id=None)
+    hosts = tuple(idle if host.name == idle.name else host for host in context.cluster.hosts)
+    expect(context.with_cluster(replace(context.cluster, hosts=hosts)).execute(workflow.ensemble_steps(), APPLY), AGAIN)
+
+
+def _undo(context: Context, host: Host) -> None:
+    kept = locked_out(context)
+    steps = reset.steps(context.limit, data=True, keep_access=kept)
+    expect(context.execute(steps, Mode(write=True, revert=True), final=True), AGAIN)
+    if kept:
+        context.events.say(f"{host.name}: {reset.KEY_KEPT}")
+
+
+def update_other_hosts(context: Context, name: str) -> None:
+    """Apply an inventory that no longer has this host."""
+    expect(context.execute(workflow.steps_for(context.limit), APPLY, final=True), AGAIN)
+    departure_marker(context.cluster, name).unlink(missing_ok=True)
+
+
+def mark_gone(context: Context, host: Host) -> None:
+    """Let the masters refuse the agent of a lost host, and the frameworks replace its tasks."""
+    if not host.has(Role.AGENT):
+        return
+    with context.apis() as apis:
+        was_known = apis.master().mark_gone(host)
+    if was_known:
+        context.changing("agent marked as gone", host.name)
+    context.events.say(f"{host.name}: {'its tasks are being replaced' if was_known else 'no master knows its agent'}")
+    _cancel_drain(context, host)
+
+
+def _cancel_drain(context: Context, host: Host) -> None:
+    """Scale apps back if the agent was lost during a drain."""
+    with draining(context, host) as drain:
+        if drain.is_unfinished:
+            drain.undo()
+
+
+def departure_marker(cluster: Cluster, name: str) -> Path:
+    return ClusterState(cluster.state_dir).departure_marker(name)
+
+
+def write_inventory(context: Context, leaving: str, text: bytes) -> Context:
+    """Write the inventory, after a marker that lets the same command resume although the hosts have changed."""
+    with state_folder(ClusterState(context.cluster.state_dir)):
+        departure_marker(context.cluster, leaving).touch(mode=0o600)
+    return context.write_inventory(text)
+
+
+def has_left_inventory(cluster: Cluster, name: str) -> bool:
+    """Whether an operation has deleted this host from the inventory, and stopped before the other hosts knew it."""
+    return not cluster.has_host(name) and departure_marker(cluster, name).exists()
+
+
+def host_named(cluster: Cluster, name: str) -> Host:
+    """Raises UsageError."""
+    if not cluster.has_host(name):
+        known = ", ".join(host.name for host in cluster.hosts)
+        raise UsageError(f"the inventory has no host {name}", fix=f"known: {known}")
+    return cluster.host(name)
+
+
+def address_of(host: Host) -> str:
+    """The IP address of a host. Raises UsageError if its name cannot be resolved."""
+    try:
+        return str(socket.getaddrinfo(host.address, None)[0][4][0])
+    except OSError:
+        raise UsageError(f"{host.address} cannot be resolved", fix="write the IP address of the host first") from None

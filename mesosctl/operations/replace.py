@@ -1,0 +1,125 @@
+"""`replace`: another host takes the place of one that is failing or lost."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inventory import edit
+from mesosctl.inventory.initial import targets
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import remove, workflow
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.preconditions import quorum_without
+from mesosctl.resources.program import APPLY, PLAN
+from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Succession(Plan):
+    new: Host
+    host_keys: Sequence[HostKeyScan]
+    """Those of the new host that are not trusted yet."""
+    inventory: bytes
+    """Its text with the new host. It still has the old one, unless that is lost."""
+    departure: remove.Departure
+
+
+class Replace(Operation[Succession, Outcome]):
+    """The new host joins first, and then the old one leaves as with `remove`."""
+
+    action = "replace"
+
+    def __init__(self, cluster: Cluster, old: str, new: str, *, force: bool, timeout: float) -> None:
+        """`new` is NAME=ADDRESS. Raises UsageError."""
+        self._removal = remove.Remove(remove.host_named(cluster, old), force, timeout)
+        self._name, self._address = _new_host(new, cluster, old)
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return self._removal.hosts(context)
+
+    def lost(self) -> Sequence[str]:
+        return self._removal.lost()
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [quorum_without(self._removal.host.name)]
+
+    def plan(self, context: Context) -> Succession:
+        old, force = self._removal.host, self._removal.force
+        text = self._inventory(context.cluster)
+        joined = context.with_inventory(text)
+        new = joined.cluster.host(self._name)
+        host_keys = _unknown_keys(joined.cluster, new)
+        joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
+        if force:
+            members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
+            departure = remove.Departure(host=old, force=True, inventory=text, zookeeper_members=members)
+        else:
+            departure = remove.departure(context, old, inventory=text, successor=new.name)
+        question = f"Replace {old.name} by {new.name}?"
+        return Succession(question=question, new=new, host_keys=host_keys, inventory=text, departure=departure)
+
+    def apply(self, plan: Succession, context: Context) -> Outcome:
+        old, joined = plan.departure.host, context.with_inventory(plan.inventory)
+        store(joined.cluster, plan.host_keys)
+        # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
+        joined.survey([plan.new])
+        if plan.host_keys:
+            joined.execute(workflow.steps_for(joined.limit), PLAN)
+        if plan.departure.force:
+            remove.mark_gone(context, old)
+            remove.update_other_hosts(remove.write_inventory(context, old.name, plan.inventory), old.name)
+            return Outcome()
+        joined = remove.write_inventory(context, old.name, plan.inventory)
+        expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
+        departure = remove.departure(joined, joined.cluster.host(old.name))
+        if departure.moves and plan.departure.moves:
+            departure.moves.check_against(
+                plan.departure.moves, old.name, f"see the new plan: mesosctl remove {old.name}"
+            )
+        remove.depart(joined, departure, self._removal.timeout)
+        return Outcome()
+
+    def _inventory(self, cluster: Cluster) -> bytes:
+        old, force = self._removal.host, self._removal.force
+        if not cluster.has_host(self._name):
+            text = edit.with_successor(cluster.path, old.name, self._name, self._address, keep=not force)
+        else:  # an interrupted run has added it
+            text = edit.without_host(cluster.path, old.name) if force else edit.read(cluster.path)
+        return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
+
+
+def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
+    """Name and address. Raises UsageError."""
+    [target] = targets([text])
+    if (target.user, target.port) != ("root", 22):
+        raise UsageError("the new host is logged in to as the old one is", fix="give NAME=ADDRESS only")
+    taken = [
+        (host.name, host.address)
+        for host in cluster.hosts
+        if target.name == host.name or target.address == host.address
+    ]
+    was_added = (
+        taken == [(target.name, target.address)]
+        and target.name != old
+        and remove.departure_marker(cluster, old).exists()
+    )
+    if taken and not was_added:
+        fix = f"name a new host; to do without one: mesosctl remove {old}"
+        raise UsageError(f"the inventory has {target.name} or its address already", fix=fix)
+    return target.name, target.address
+
+
+def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
+    """The SSH host keys that are not known yet. Raises MesosctlError if the host does not answer, or its key differs
+    from the known one."""
+    findings = scan(cluster, [host])
+    for finding in findings:
+        if finding.problem:
+            raise finding.problem
+        if finding.state is State.CHANGED:
+            fix = "if that is right, remove the former key from known_hosts"
+            raise MesosctlError("its SSH host key has changed", where=finding.host, fix=fix)
+    return [finding for finding in findings if finding.state is State.UNKNOWN]

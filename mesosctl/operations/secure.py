@@ -1,0 +1,137 @@
+"""`secure`: turns on passwords and TLS, or replaces them, also in a running cluster.
+
+A running cluster takes two bootstraps. With `secure: moving` its servers accept TLS and passwords beside what they
+accepted before, and all clients begin to use them; with `secure: true` the servers refuse the rest. The inventory says
+how far it is, so that an interrupted run continues there. For a rotation, the vault says so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inventory import edit
+from mesosctl.model import MOVING, Cluster
+from mesosctl.model.state import ClusterState
+from mesosctl.operations import workflow
+from mesosctl.operations.backup import znodes
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.preconditions import all_hosts_selected, reachable
+from mesosctl.resources.program import APPLY, PLAN
+from mesosctl.security import vault
+from mesosctl.tasks.common import has_made_login, zookeeper_logins
+
+AGAIN = "then run this again: it continues where it stopped"
+FRAMEWORKS = "framework-authentication"
+"""The safety check that cannot know which frameworks have a credential by now."""
+
+
+class SecureChange(StrEnum):
+    TURN_ON = "secure"
+    ROTATE = "rotate"
+    BOOTSTRAP = "bootstrap"
+    """The inventory has `secure: true` already."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SecurePlan(Plan):
+    is_running: bool = False
+
+
+class Secure(Operation[SecurePlan, Outcome]):
+    action = "secure"
+
+    def __init__(self, cluster: Cluster, *, rotate: bool) -> None:
+        is_secure = cluster.secure is True
+        self.change = (
+            SecureChange.TURN_ON if not is_secure else SecureChange.ROTATE if rotate else SecureChange.BOOTSTRAP
+        )
+        self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
+
+    def preconditions(self) -> Sequence[Precondition]:
+        whole = all_hosts_selected("a cluster is secured on all hosts at once")
+        return [whole] if self.change is SecureChange.BOOTSTRAP else [whole, reachable()]
+
+    def plan(self, context: Context) -> SecurePlan:
+        steps, cluster = workflow.steps_for(context.limit), context.cluster
+        if self.change is SecureChange.BOOTSTRAP:
+            plan = planned(context.accepting(FRAMEWORKS), steps, "Make these changes?")
+            return SecurePlan(**plan.fields())
+        if self.change is SecureChange.ROTATE:
+            expect(context.accepting(FRAMEWORKS).execute(steps, PLAN), AGAIN)  # the safety checks may refuse
+            return SecurePlan(question="Rotate them?", steps=steps)
+        is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
+        if is_running and cluster.distribution != "bundled":
+            raise RefusedError(
+                "tasks of Apache Mesos that were started without TLS would end",
+                fix="write `secure: true` into the inventory and run `mesosctl bootstrap`, which names them; or turn "
+                "on passwords alone, with mesos.authentication",
+            )
+        report = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True)).execute(
+            steps, PLAN
+        )
+        expect(report, AGAIN)
+        question = f"Secure the cluster {cluster.name}?"
+        return SecurePlan(question=question, steps=steps, report=report, is_running=is_running)
+
+    def apply(self, plan: SecurePlan, context: Context) -> Outcome:
+        context = context.accepting(FRAMEWORKS)
+        if self.change is SecureChange.BOOTSTRAP:
+            return Outcome(report=context.execute(plan.steps, APPLY, final=True))
+        if self.change is SecureChange.ROTATE:
+            rotate(context)
+            return Outcome()
+        if plan.is_running:
+            context = _declare(context, MOVING)
+            _require_credentials(context)
+        _declare(context, True)
+        return Outcome()
+
+
+def rotate(context: Context) -> None:
+    """Go through the steps of a rotation, from where an interrupted one stopped."""
+    stored = vault.read(ClusterState(context.cluster.state_dir))
+    if not (stored and stored.rotating):
+        stored = vault.advance(context.cluster)
+        context.changing("certificate authority and passwords")
+    while True:
+        context = context.with_inventory(edit.read(context.cluster.path))
+        _bootstrap(context)
+        _give_data(context.cluster)
+        if len(stored.generations) == 1:
+            break
+        stored = vault.advance(context.cluster)
+    vault.finish(context.cluster)
+
+
+def _declare(context: Context, secure: bool | str) -> Context:
+    """Write this value of `secure` into the inventory, and bring all hosts to it."""
+    context = context.write_inventory(edit.with_secure(context.cluster.path, secure))
+    _bootstrap(context)
+    return context
+
+
+def _bootstrap(context: Context) -> None:
+    expect(context.execute(workflow.steps_for(context.limit), APPLY), AGAIN)
+
+
+def _give_data(cluster: Cluster) -> None:
+    """Let the data of Mesos and Marathon in ZooKeeper belong to all passwords of this step, and to no other."""
+    if has_made_login(cluster):
+        with znodes.connected(cluster) as zookeeper:
+            zookeeper.give((cluster.mesos.zk_path, cluster.marathon.zk_path), zookeeper_logins(cluster))
+
+
+def _require_credentials(context: Context) -> None:
+    """Raise MesosctlError if a framework could not come back to masters that ask for a credential."""
+    with context.apis() as apis:
+        names = apis.master().strangers()
+    if names:
+        raise MesosctlError(
+            f"these frameworks have no credential, and could not reconnect: {', '.join(names)}",
+            fix="give each one of mesos.authentication.credentials (docs/security.md), then run this again. Until "
+            "then the cluster accepts requests without a password",
+        )

@@ -1,0 +1,48 @@
+"""`rollback`: returns to the version from before the last upgrade."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from mesosctl.errors import RefusedError
+from mesosctl.model import Host
+from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.upgrade import canary
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.resources.program import Mode
+from mesosctl.tasks.status import HostStatus
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RollbackPlan(Plan):
+    former: upgrade.Former
+    hosts: Sequence[Host] = ()
+    """Those that were upgraded, and those that did not answer."""
+    before: Mapping[str, HostStatus] = field(default_factory=dict)
+
+
+class Rollback(Operation[RollbackPlan, Outcome]):
+    action = "rollback"
+
+    def plan(self, context: Context) -> RollbackPlan:
+        with context.run() as run:
+            former = upgrade.former(run)
+        before, asked = canary.statuses(context)
+        if not former.releases:
+            if asked.failed:  # a host that did not answer may be the one that was upgraded
+                return RollbackPlan(pending=False, report=asked, former=former)
+            raise RefusedError(
+                "there is no upgrade to roll back",
+                fix="if it was finalized, go back with `bootstrap` of the previous mesosctl",
+            )
+        upgrade.refuse_rollback(former)
+        hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
+        steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
+        plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?", guarded=False)
+        return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before)
+
+    def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
+        mode = Mode(write=True, diff=context.diff)
+        return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, guarded=False, final=True))

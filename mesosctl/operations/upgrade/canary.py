@@ -1,0 +1,109 @@
+"""Installs a new version on the canaries first, and rolls them back if their services do not return to work."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from mesosctl.engine.step import Step
+from mesosctl.inspection import status
+from mesosctl.model import Host
+from mesosctl.operations.base import Outcome
+from mesosctl.operations.context import Context
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.report import HostFailure, Report, Status
+from mesosctl.resources.program import APPLY, Mode
+from mesosctl.tasks.status import HostStatus
+from mesosctl.text import host_list
+
+SETTLE = 180
+"""Seconds until the services of an upgraded host do the same work as before. Leaders may change meanwhile."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CanaryFailure:
+    canaries: Sequence[str]
+    not_restored: Sequence[str]
+    """Those of them whose rollback failed."""
+    ahead: Sequence[str]
+    """Other hosts on which an earlier run began to upgrade."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Upgraded(Outcome):
+    report: Report
+    canary_failure: CanaryFailure | None = None
+
+
+def statuses(context: Context) -> tuple[dict[str, HostStatus], Report]:
+    """The status of the selected hosts that answer, and the run that asked them."""
+    with context.run() as run:
+        cluster = status.gather(run)
+    return {host.host: host for host in cluster.hosts if run.is_alive(host.host)}, run.report
+
+
+def roll_out(
+    context: Context,
+    before: Mapping[str, HostStatus],
+    canaries: Sequence[Host],
+    trial: Sequence[Step],
+    steps: Sequence[Step],
+) -> Upgraded:
+    """Take the canaries through the `trial`, and if they work afterwards, all selected hosts through the `steps`."""
+    mode = Mode(write=True, diff=context.diff)
+    report = None
+    if canaries:
+        report = context.on(*canaries).execute(trial, mode)
+        _judge(context, report, before, canaries)
+        if report.interrupted:
+            return Upgraded(report=report)
+        if report.failed:
+            return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
+    if not report or steps is not trial or len(canaries) < len(context.limit.hosts):
+        rest = context.execute(steps, mode)
+        report = with_canaries(rest, report) if report else rest
+    if not report.failed:
+        with context.run(writes=True, final=True) as run:
+            upgrade.mark_complete(run)
+    return Upgraded(report=report)
+
+
+def with_canaries(report: Report, trial: Report) -> Report:
+    """The report of all hosts, with the changes of the canaries: by now they had nothing left to change."""
+    idle = {name for name, host in report.hosts.items() if not host.failure and not host.count(Status.CHANGED)}
+    hosts = report.hosts | {name: host for name, host in trial.hosts.items() if name in idle}
+    return replace(report, hosts=hosts, seconds=trial.seconds + report.seconds)
+
+
+def _judge(context: Context, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
+    """Add to the report which hosts have services that did their work before the upgrade, and no longer do."""
+    end = time.monotonic() + SETTLE
+    while not report.failed:
+        after, _ = statuses(context)
+        idle = {
+            host.name: upgrade.not_working(before[host.name], after.get(host.name) or HostStatus(host=host.name))
+            for host in canaries
+        }
+        if not any(idle.values()):
+            return
+        if time.monotonic() > end:
+            for name, services in idle.items():
+                if services:
+                    message = f"{', '.join(services)} did not return to work after the upgrade"
+                    report.hosts[name].failure = HostFailure(cause="upgrade", message=message)
+        time.sleep(1)
+
+
+def _roll_back(context: Context, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:
+    names = [host.name for host in canaries]
+    context.events.say(f"\nThe upgrade of {host_list(names, 60)} failed; rolling back to the previous version")
+    with context.run() as run:
+        former = upgrade.former(run)
+    steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
+    restored = replace(context, action="rollback").on(*canaries).execute(steps, APPLY, guarded=False)
+    return CanaryFailure(
+        canaries=names,
+        not_restored=names if restored.interrupted else list(restored.failures),
+        ahead=sorted(former.releases.keys() - set(names)),
+    )

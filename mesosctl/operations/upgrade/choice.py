@@ -1,0 +1,121 @@
+"""The versions that `upgrade --to` chooses from the hosts' package sources, and what blocks them."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from mesosctl import __version__
+from mesosctl.errors import RefusedError, UsageError
+from mesosctl.model import Cluster
+from mesosctl.model.distribution import MesosPackages, MesosTarball
+from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions, named
+from mesosctl.tasks.zookeeper.package import PACKAGE
+from mesosctl.text import host_list
+
+MESOS, ZOOKEEPER = "mesos", "zookeeper"
+
+
+def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
+    """The versions that the hosts' package sources shall give, by `mesos` and `zookeeper`, from the words of `--to`.
+
+    Raises UsageError, which says what to edit, if something else names another version.
+    """
+    found: dict[str, str] = {}
+    for word in words:
+        part, _, version = word.rpartition("=")
+        if part not in ("", MESOS, ZOOKEEPER) or not re.fullmatch(r"[\w.:+~-]+", version):
+            raise UsageError(
+                f"--to {word} names no version", fix="give a version of Mesos, such as 1.11.0, or zookeeper=VERSION"
+            )
+        found[part or MESOS] = version
+    if MESOS in found and not _chooses_mesos(cluster, found[MESOS]):
+        del found[MESOS]
+    tarball = cluster.zookeeper.tarball
+    if ZOOKEEPER in found and tarball:
+        name = tarball.location.rpartition("/")[2]
+        if not names(name, found[ZOOKEEPER]):
+            raise UsageError(
+                f"the inventory names {name}, not ZooKeeper {found[ZOOKEEPER]}",
+                fix="set zookeeper.tarball to the location and SHA-256 of the version that you want",
+            )
+        del found[ZOOKEEPER]
+    return found
+
+
+def _chooses_mesos(cluster: Cluster, version: str) -> bool:
+    """Whether a version of Mesos is to be looked for in package sources; False if it is the one that is installed
+    anyway."""
+    source = cluster.distribution
+    if source == "bundled":
+        if version != __version__:
+            raise UsageError(
+                f"this mesosctl installs version {__version__} of its own Mesos, not {version}",
+                fix=f"install mesosctl {version} on this machine, and run its `upgrade`",
+            )
+        return False
+    if isinstance(source, MesosPackages):
+        pinned = [word for word in source.packages if any(named(word, manager)[1] for manager in ("apt", "dnf"))]
+        if pinned and not any(names(word, version) for word in pinned):
+            raise UsageError(
+                f"the inventory names {', '.join(pinned)}, not version {version}",
+                fix="set that version in distribution.packages, or remove it there, so that --to chooses",
+            )
+        return not pinned
+    if not isinstance(source, MesosTarball):
+        raise UsageError(
+            "mesosctl does not install Mesos on these hosts (distribution: preinstalled)",
+            fix="install that version there yourself, then run `mesosctl restart mesos-master` and `mesos-agent`",
+        )
+    if not names(source.version, version):
+        raise UsageError(
+            f"the inventory names {source.version}, not version {version}",
+            fix="set distribution.tarball and distribution.sha256 to those of the version that you want",
+        )
+    return False
+
+
+def names(text: str, version: str) -> bool:
+    """Whether a text has this version, or one that begins with it: `mesos-1.11.0-el9` has 1.11, and not 1.1."""
+    return bool(re.search(rf"(?<![\d.]){re.escape(version)}(?!\d)", text))
+
+
+def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
+    """Raise RefusedError if a version cannot be had, or not without changing other packages."""
+    for part, version in asked.items():
+        its = {name: [each for each in host.versions if _part(each) == part] for name, host in packages.items()}
+        lacking = [name for name, found in its.items() if found and not any(each.wanted for each in found)]
+        if lacking or not any(its.values()):
+            offered = [each for found in its.values() for one in found for each in one.offered]
+            raise RefusedError(
+                f"the package sources{' of ' if lacking else ''}{host_list(lacking, 60)} have no {part} {version}",
+                fix=f"they have {', '.join(dict.fromkeys(offered)) or 'none'}",
+            )
+    for name, host in packages.items():
+        if host.besides:
+            what = ", ".join(f"{each.name} {each.wanted}" for each in host.changes)
+            raise RefusedError(
+                f"{name}: {what} would change other packages, too: {', '.join(host.besides)}",
+                fix="upgrade those yourself, or keep the present version: apt-mark hold PACKAGE, or a version in "
+                "distribution.packages",
+            )
+
+
+def notes(packages: Versions) -> dict[str, list[str]]:
+    """What operators should know before they agree, with the hosts that it concerns."""
+    found: dict[str, list[str]] = {}
+    for name, host in packages.items():
+        told = [
+            f"a rollback cannot bring back {each.name} {each.installed}: the package sources no longer have it"
+            for each in host.changes
+            if not each.can_return
+        ]
+        if host.unread:
+            told.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
+        for note in told:
+            found.setdefault(note, []).append(name)
+    return found
+
+
+def _part(package: PackageVersion) -> str:
+    return ZOOKEEPER if package.name == PACKAGE else MESOS

@@ -1,0 +1,115 @@
+"""`upgrade` and `upgrade --finalize`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from mesosctl.model import Host
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import spare_voter
+from mesosctl.operations.upgrade import canary, choice, package_versions
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.report import Report, Status
+from mesosctl.resources.program import APPLY, Mode
+from mesosctl.tasks.mesos.releases import outdated
+from mesosctl.tasks.status import HostStatus
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UpgradePlan(Plan):
+    report: Report
+    before: Mapping[str, HostStatus]
+    """The hosts that answered, by name."""
+    packages: package_versions.Versions
+    canaries: Sequence[Host]
+    notes: Mapping[str, Sequence[str]]
+    """What operators should know before they agree, with the hosts that it concerns."""
+
+
+@dataclass
+class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
+    chosen: Mapping[str, str]
+    """The versions to take from the hosts' package sources; see `choice.chosen`."""
+    action = "upgrade"
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [spare_voter]
+
+    def plan(self, context: Context) -> UpgradePlan:
+        packages = self._packages(context)
+        before, _ = canary.statuses(context)
+        steps = upgrade.upgrade_steps(packages)
+        report = context.execute(steps, Mode(write=False, diff=context.diff))
+        notes = choice.notes(packages)
+        for note, names in notes.items():
+            for name in names:
+                report.hosts[name].notes.append(note)
+        due = set() if report.interrupted else _due(report)
+        if due and any(host.former_version for host in before.values()):
+            with context.run() as run:
+                upgrade.refuse_unfinalized(upgrade.former(run), due)
+        return UpgradePlan(
+            pending=bool(due),
+            question=f"Upgrade {context.cluster.name}?",
+            steps=steps,
+            report=report,
+            before=before,
+            packages=packages,
+            canaries=upgrade.canaries([host for host in context.limit.hosts if host.name in due], before),
+            notes=notes,
+        )
+
+    def apply(self, plan: UpgradePlan, context: Context) -> canary.Upgraded:
+        outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps, plan.steps)
+        for host in outcome.report.hosts.values():
+            if host.failure:  # the causes say what to do after a `bootstrap`
+                host.failure = replace(
+                    host.failure, fix=host.failure.fix.replace("mesosctl bootstrap", "mesosctl upgrade")
+                )
+        return outcome
+
+    def _packages(self, context: Context) -> package_versions.Versions:
+        packages: package_versions.Versions = {}
+        with context.run() as run:
+            run.gather()
+            upgrade.refuse_upgrade(run.cluster, run.facts)
+            if not context.source:  # a bundle has the packages that are missing, and no newer ones
+                packages = package_versions.look(run, package_versions.wanted(run, self.chosen))
+        choice.refuse(packages, self.chosen)
+        return packages
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FinalizePlan(Plan):
+    upgraded: Sequence[HostStatus] = ()
+    """All hosts that answered, if any of them has a previous version."""
+
+
+class Finalize(Operation[FinalizePlan, Outcome]):
+    action = "finalize"
+
+    def plan(self, context: Context) -> FinalizePlan:
+        hosts, asked = canary.statuses(context)
+        if not any(host.former_version for host in hosts.values()):
+            return FinalizePlan(pending=False, report=asked)
+        plan = planned(
+            context, upgrade.finalize_steps(), f"Finalize the upgrade of {context.cluster.name}?", guarded=False
+        )
+        return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
+
+    def apply(self, plan: FinalizePlan, context: Context) -> Outcome:
+        return Outcome(report=context.execute(plan.steps, APPLY, guarded=False, final=True))
+
+
+def _due(plan: Report) -> set[str]:
+    """The hosts where an upgrade changes something besides keeping the present files and removing old releases."""
+    aside = outdated().name
+    return {
+        name
+        for name, host in plan.hosts.items()
+        for stage in host.stages
+        if stage.stage != upgrade.KEEP.name
+        and any(result.status is Status.PENDING and result.resource != aside for result in stage.results)
+    }

@@ -1,0 +1,107 @@
+"""Hosts in memory, so that the runner, the operations and the engine can be tested without SSH.
+
+A fake host remembers the resources that it was given, and who has locked it. It runs no shell, so its facts are those
+that a test sets.
+"""
+
+from dataclasses import dataclass, field
+from unittest.mock import Mock
+
+from mesosctl.engine import run
+from mesosctl.engine.host_program import HostProgram
+from mesosctl.facts import Facts, assumed
+from mesosctl.resources.types import Obstacle
+from mesosctl.transport import TransportError, ssh
+
+
+@dataclass
+class FakeHost:
+    facts: Facts = field(default_factory=lambda: assumed("debian"))
+    resources: dict = field(default_factory=dict)
+    lock: str = ""
+    is_up: bool = True
+
+    def take_lock(self, name, lock):
+        if lock and self.lock not in ("", lock.run):
+            raise TransportError("locked", f"it is locked by {self.lock}", host=name)
+        self.lock = lock.run if lock else self.lock
+
+
+class FakeHosts(dict):
+    """Hosts by name, created on first contact. Replaces SSH until the test ends."""
+
+    def __init__(self, monkeypatch):
+        self.gathered = []
+        """The host of each facts program."""
+        self.written = []
+        """The host of each program that was allowed to write."""
+        self.interrupt_at = None
+        """Ctrl-C is pressed when this many programs have written."""
+        for name in ("SshTransport", "WithoutOperatorKey", "OnlyKey"):
+            monkeypatch.setattr(ssh, name, lambda *_: Mock(connect=self._connect))
+        monkeypatch.setattr(run, "gather", self._gather)
+        monkeypatch.setattr(run, "HostProgram", self._program)
+        monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
+        monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
+        monkeypatch.setattr("mesosctl.operations.removals.gather_packages", lambda *_, **__: None)
+
+    def __missing__(self, name):
+        self[name] = FakeHost()
+        return self[name]
+
+    @property
+    def locked(self):
+        return sorted(name for name, host in self.items() if host.lock)
+
+    def _reach(self, name):
+        if not self[name].is_up:
+            raise TransportError("unreachable", "no route to host", host=name)
+        return self[name]
+
+    def _connect(self, host):
+        fake = self._reach(host.name)
+
+        def execute(program, on_line, **_):
+            if f"\nunlock {fake.lock}\n" in program:
+                fake.lock = ""
+            on_line(f"{program.partition('main() {')[2].split()[0].removeprefix('n=')} end")
+
+        return Mock(run=execute)
+
+    def _gather(self, cluster, host, execute, *, lock=None, **_):
+        self._reach(host.name).take_lock(host.name, lock)
+        self.gathered.append(host.name)
+        return self[host.name].facts
+
+    def _program(self, name, resources, mode, *, lock=None, unlock=False, **options):
+        program = HostProgram(name, resources, mode, **options)
+        nonce = program.reader._prefix
+
+        def execute(text, on_line):
+            host = self._reach(name)
+            host.take_lock(name, lock)
+            if mode.write:
+                if len(self.written) == self.interrupt_at:
+                    self.interrupt_at = None
+                    raise KeyboardInterrupt
+                self.written.append(name)
+            for index, resource in enumerate(resources):
+                on_line(f"{nonce}{index} {_apply(host, resource, mode)}")
+            if unlock:
+                host.lock = ""
+            on_line(f"{nonce}end")
+
+        return Mock(reader=program.reader, run=lambda _: program.run(execute))
+
+
+def _apply(host, resource, mode):
+    desired = None if mode.revert or isinstance(resource, Obstacle) else resource
+    if host.resources.get(resource.id) == desired:
+        return "ok"
+    if not mode.write:
+        return "pending"
+    if desired:
+        host.resources[resource.id] = desired
+    else:
+        del host.resources[resource.id]
+    return "changed"
