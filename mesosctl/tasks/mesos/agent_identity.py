@@ -63,7 +63,8 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
 def _as_new(work_dir: str) -> str:
     return (
         "let one after the other become a new agent: drain it (mesosctl drain HOST), then, each with "
-        f"--limit HOST, stop-cluster, `mesosctl exec -- rm {work_dir}/meta/slaves/latest`, bootstrap, start-cluster"
+        f"--limit HOST, stop-cluster, `mesosctl exec -- rm {work_dir}/meta/slaves/latest`, bootstrap, start-cluster; "
+        "then mesosctl undrain HOST"
     )
 
 

@@ -19,7 +19,7 @@ from mesosctl.tasks.refusal import Refusal, some
 
 DRAIN = (
     "drain one agent after the other (mesosctl drain HOST moves its tasks to the others), and bootstrap it alone with "
-    "--limit HOST while it is empty"
+    "--limit HOST while it is empty; then mesosctl undrain HOST"
 )
 LATER = "choose a time when these tasks may end, then accept the change: Marathon and other frameworks start them again"
 STEP_BY_STEP = "set `secure` back to what it was, and turn it on without losing a task: mesosctl secure"
