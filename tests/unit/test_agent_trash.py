@@ -98,7 +98,7 @@ class Host:
         asyncio.run(self.keeper.sweep())
 
     def leftovers(self) -> set[str]:
-        return {Path(name).name for name in files_in(self.folder)} - {"created.json", ".created.json.new"}
+        return {Path(name).name for name in files_in(self.folder)} - {"volumes.created", ".volumes.created.new"}
 
 
 def files_in(folder: Path) -> dict[str, str]:

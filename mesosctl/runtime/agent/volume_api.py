@@ -24,7 +24,7 @@ from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, State, has_data
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
-from mesosctl.runtime.agent.volumes import disk_root, is_volume, is_whole_disk, persistence_id, role_of, volume_path
+from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.authentication import permit_of, principal_of
 from mesosctl.runtime.http.common_endpoints import view_route
@@ -179,7 +179,6 @@ def _view(volume: Resource, path: Path, disk: Path) -> Json:
         "megabytes": volume.scalar.value if volume.scalar else 0.0,
         "path": str(path),
         "disk": str(disk),
-        "whole_disk": is_whole_disk(volume),
     }
 
 

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.containerizer.base import MB
 from mesosctl.runtime.agent.journal import save
 from mesosctl.runtime.agent.reserve import ENOUGH
@@ -21,7 +22,7 @@ from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
 
-CREATED = "volumes/created.json"
+CREATED = f"{META}/volumes.created"
 """When each volume was created, by its directory. Only shown to operators."""
 _SWEEP_SECONDS = 5.0
 
