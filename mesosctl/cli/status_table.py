@@ -7,6 +7,7 @@ from collections.abc import Iterator
 import click
 
 from mesosctl.cli import versions
+from mesosctl.cli.health_lines import app_lines, certificate_lines
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import duration
@@ -98,6 +99,8 @@ def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
     for component in COMPONENTS:
         if health := found.healths.get(component.probe.summary_key):
             yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
+    yield from app_lines(found)
+    yield from certificate_lines(session.cluster, found)
     yield from versions.present(found.hosts)
     yield from versions.unfinalized(found.hosts)
     overall = (

@@ -6,8 +6,9 @@ from mesosctl.engine.probe import script
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
-from mesosctl.tasks import components, ports
+from mesosctl.tasks import certificate_expiry, components, ports
 from mesosctl.tasks.common import is_address
+from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.proxy import url as proxy_url
 from mesosctl.templates.filters import sh
@@ -21,19 +22,24 @@ def program(cluster: Cluster, host: Host) -> str:
     calls = list(ports.calls(cluster, host))
     names = [host.name, *(other.name for other, _ in calls)]
     exports = [f"export {name}={sh(value)}" for name, value in proxy_url.environment(cluster)]
-    return script("engine/room.sh", {}) + script(
-        "engine/deep_facts.sh",
-        {
-            "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
-            "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
-            "manager_proxy": "; ".join(exports) or ":",
-            "apt_conf": _apt_conf(cluster, host),
-            "repositories": _docker_repository(cluster, host, "docker"),
-            "without_apt": _docker_repository(cluster, host, "auto"),
-            "bundle": "1" if cluster.bundle else "",
-            "data_folders": "\n".join(data_folders(cluster, host)),
-            "docker": "1" if host.has(Role.AGENT) else "",
-        },
+    installed = interpreter.question() + certificate_expiry.question(cluster)
+    return (
+        installed
+        + script("engine/room.sh", {})
+        + script(
+            "engine/deep_facts.sh",
+            {
+                "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
+                "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
+                "manager_proxy": "; ".join(exports) or ":",
+                "apt_conf": _apt_conf(cluster, host),
+                "repositories": _docker_repository(cluster, host, "docker"),
+                "without_apt": _docker_repository(cluster, host, "auto"),
+                "bundle": "1" if cluster.bundle else "",
+                "data_folders": "\n".join(data_folders(cluster, host)),
+                "docker": "1" if host.has(Role.AGENT) else "",
+            },
+        )
     )
 
 

@@ -21,6 +21,7 @@ from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
+from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
@@ -130,6 +131,9 @@ class FactsReader(PrintedValues):
             port_probes=dict(_knock(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
             time_service=self.first("time_service"),
+            certificates=certificate_expiry.read(self.all("certificates")),
+            replaced_python=self.first("python_replaced"),
+            cloud_init_hosts=bool(self.first("cloud_init_hosts")),
             container=self.first("container") not in ("", "none"),
             lock=self.first("held"),
             docker_unit_files=tuple(self.all("unit_file")),

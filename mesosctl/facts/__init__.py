@@ -10,6 +10,7 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
+from mesosctl.model.expiry import Expiry
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -102,6 +103,11 @@ class Facts:
     """Addresses of package sources with their download errors, "" if there is none."""
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
+    certificates: tuple[Expiry, ...] = ()
+    replaced_python: str = ""
+    """The interpreter of the installed runtime, if it no longer works."""
+    cloud_init_hosts: bool = False
+    """cloud-init rewrites /etc/hosts at every boot."""
     container: bool = False
     """The host is a container: its clock is that of the machine that it runs on."""
     lock: str = ""

@@ -24,13 +24,14 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
+from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.refusal import SHOWN
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
-from mesosctl.tasks.zookeeper import tls as zookeeper_tls
-from mesosctl.tasks.zookeeper.component import Ensemble, Verdict
+from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, Verdict
 from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.text import plural
 
@@ -38,6 +39,7 @@ EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
 CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names")
 """Preflight checks whose errors keep a running cluster from its work, in this order."""
+PROBLEMS = {NO_SPACE: "full disk", PYTHON_REPLACED: "Python was replaced", NO_SESSION: "ZooKeeper opens no sessions"}
 COMMANDS = {
     NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
     "clock-skew": "`mesosctl check --fix --limit {hosts}` starts one if none runs",
@@ -141,7 +143,7 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
         for problem in full or ([] if host.host in explained else host.problems):
             if host.host in port_taken and "address already in use" in problem.message.lower():
                 continue
-            what, fix = "full disk" if problem.cause == NO_SPACE else "service keeps exiting", problem.fix
+            what, fix = PROBLEMS.get(problem.cause, "service keeps exiting"), problem.fix
             if "Incompatible agent info" in problem.message:
                 what = "agent refuses its configuration"
                 fix = f"`{BOOTSTRAP}`, with the attributes, resources and port that it had before in the inventory"
@@ -152,7 +154,7 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
     if cluster.secure:
         stored = vault.read(ClusterState(cluster.state_dir))
         ends = {name: datetime.fromtimestamp(its.until, UTC) for name, its in stored.hosts.items()} if stored else {}
-        fix = _renewal(cluster, {name for name, end in ends.items() if end <= now})
+        fix = renewal(cluster, {name for name, end in ends.items() if end <= now})
         for name, end in ends.items():
             if cause := _ending(end, name, fix, now):
                 yield cause
@@ -175,14 +177,6 @@ def _missing_secrets(cluster: Cluster, certificates: Mapping[str, str]) -> Itera
     if cluster.secure and certificates and not path.exists():
         fix = "`mesosctl state export FILE` on the machine that has them, `mesosctl state import FILE` here"
         yield Cause("secrets", "this machine lacks the cluster's passwords", (), f"{path} is missing", fix)
-
-
-def _renewal(cluster: Cluster, expired: set[str]) -> str:
-    """The commands that renew certificates. A restarted ZooKeeper server would reject peers with expired ones."""
-    servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:
-        return f"mesosctl stop-cluster && {BOOTSTRAP} && mesosctl start-cluster"
-    return BOOTSTRAP
 
 
 def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:

@@ -5,6 +5,7 @@ Fields of `systemctl show`: systemctl(1), org.freedesktop.systemd1(5).
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
@@ -14,10 +15,13 @@ from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
 from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.model import Host
+from mesosctl.model import Cluster, Host
+from mesosctl.model.app_diagnosis import AppDiagnosis
 from mesosctl.report import HostFailure
-from mesosctl.tasks import components
+from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
@@ -38,7 +42,8 @@ class ClusterStatus:
 
     @property
     def green(self) -> bool:
-        """Whether every service runs, is enabled, is in its quorum, and is registered."""
+        """Whether every service runs, is enabled, is in its quorum, is registered, and could start again. The state
+        of apps does not count."""
         return all(self._works(host) for host in self.hosts) and all(
             health is None or health.healthy for health in self.healths.values()
         )
@@ -49,7 +54,18 @@ class ClusterStatus:
             not host.failure
             and all(service.state == "active" and service.enabled for service in host.services)
             and all(standing.columns[0] for standing in host.standings.values())
+            and all(problem.cause != interpreter.PYTHON_REPLACED for problem in host.problems)
+            and all(certificate.until > time.time() for certificate in host.certificates)
         )
+
+    @property
+    def troubled(self) -> tuple[AppDiagnosis, ...]:
+        """The apps and pods that are failing, waiting or unhealthy."""
+        marathons = self.healths.get("marathon")
+        return marathons.troubled if isinstance(marathons, Marathons) else ()
+
+    def expiry_notices(self, cluster: Cluster) -> list[certificate_expiry.ExpiryNotice]:
+        return certificate_expiry.notices(cluster, {host.host: host.certificates for host in self.hosts})
 
     @property
     def trouble(self) -> bool:
@@ -80,6 +96,7 @@ def _document(host: HostStatus) -> dict[str, Any]:
         **said,
         "failure": asdict(host.failure) if host.failure else None,
         "problems": [asdict(problem) for problem in host.problems],
+        "certificates": [asdict(certificate) for certificate in host.certificates],
     }
 
 
@@ -96,7 +113,8 @@ def gather(run: Run) -> ClusterStatus:
             "former_release": FORMER_LINK,
             "prefix": cluster.mesos.prefix,
         }
-        questions = (component.probe.ask(cluster, host) for component in present)
+        questions = [component.probe.ask(cluster, host) for component in present]
+        questions += [interpreter.question(), certificate_expiry.question(cluster)]
         return "".join((script("engine/room.sh", {}), script("inspection/status.sh", variables), *questions))
 
     answers = ask(run, "status", body)
@@ -120,6 +138,7 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         release=answer.first("release"),
         version=answer.first("version"),
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
+        certificates=certificate_expiry.read(answer.all("certificates")),
     )
     return replace(found, problems=tuple(_problems(answer, found, mask)))
 
@@ -128,6 +147,12 @@ def _problems(answer: PrintedValues, found: HostStatus, mask: Callable[[str], st
     for free, path in answer.pairs("disk"):
         if int(free) < FULL_KIB:
             yield HostFailure(cause=NO_SPACE, message=f"{int(free) // 1024} MB free in {path}", fix=MAKE_ROOM)
+    if python := answer.first("python_replaced"):
+        yield interpreter.failure(python)
+        return  # the reason why services exit
+    for component in COMPONENTS:
+        if standing := found.standings.get(component.role):
+            yield from component.probe.problems(standing)
     for service in answer.all("stopped"):
         message = f"service {service}: a signal has stopped its process, which seems to run (SIGSTOP)"
         yield HostFailure(

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any, ClassVar, Protocol
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.expiry import Expiry
 from mesosctl.report import HostFailure
 
 
@@ -86,6 +87,7 @@ class HostStatus:
     problems: tuple[HostFailure, ...] = ()
     """Problems that stop its services now or soon: full disks, stopped processes, and the reasons why services keep
     exiting."""
+    certificates: tuple[Expiry, ...] = ()
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -103,6 +105,8 @@ class Probe:
     read: Callable[[PrintedValues], Standing]
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
     """Returns None if some hosts of the component did not respond."""
+    problems: Callable[[Any], Iterable[HostFailure]] = lambda standing: ()
+    """What a `Standing` shows to be wrong with a service that runs."""
     document: Callable[[Any], Any] = asdict
     """A `Standing` as JSON."""
 

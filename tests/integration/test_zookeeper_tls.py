@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import subprocess
 
 import pytest
 
 from mesosctl.inventory.load import load_inventory
 from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.session import ZooKeeperSession
+from mesosctl.tasks.zookeeper import session
 from tests.authority import Authority
 from tests.integration.zookeeper import ZooKeeper
 
@@ -103,3 +105,15 @@ def test_rejects_a_certificate_for_another_address(server, caplog):
 
 def test_does_not_fall_back_to_plain_text(zookeeper, caplog):
     assert PASSWORD.encode() not in traffic(zookeeper, lambda _: until(lambda: "Connection dropped" in caplog.text))
+
+
+def opens_session(port, tls):
+    command = session.opens(f"address=127.0.0.1 port={port} tls={'1' if tls else ''}")
+    return subprocess.run(["sh", "-c", command], check=False).returncode == 0
+
+
+def test_readiness_opens_a_session_with_and_without_tls(server, zookeeper):
+    assert opens_session(server.port, tls=True)
+    assert opens_session(server.port, tls=False)
+    assert opens_session(zookeeper.port, tls=False)
+    assert not opens_session(zookeeper.port, tls=True)

@@ -42,6 +42,7 @@ from mesosctl.model import (
     SelinuxMode,
     Zookeeper,
 )
+from mesosctl.model.expiry import Expiry
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Block, Packages, Service
 from mesosctl.tasks import ports, safety_checks
@@ -141,6 +142,19 @@ TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
     ("mounts", "a1", {"mounts": {"/var/lib/mesos/agent": NOEXEC}}, CheckSeverity.WARNING, "status 126"),
     ("mounts", "m1", {"mounts": {"/var/lib/mesos": NOEXEC}}, CheckSeverity.OK, "writable"),
     ("sudo", "m1", {"sudo_logs_input": True}, CheckSeverity.WARNING, "log_input"),
+    ("certificates", "m1", {"certificates": (Expiry("host", EXPIRES + 90 * 86_400),)}, CheckSeverity.OK, "valid until"),
+    (
+        "certificates",
+        "m1",
+        {"certificates": (Expiry("authority", EXPIRES),)},
+        CheckSeverity.WARNING,
+        "authority expires",
+    ),
+    ("certificates", "a1", {"certificates": (Expiry("host", 1000),)}, CheckSeverity.ERROR, "expired on 1970-01-01"),
+    ("python", "a1", {"replaced_python": "/usr/bin/python3.10"}, CheckSeverity.ERROR, "python3.10, was removed"),
+    ("names", "m1", {"cloud_init_hosts": True}, CheckSeverity.WARNING, "cloud-init rewrites"),
+    ("names", "m1", {"names": {"m1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.ERROR, "m1 no longer"),
+    ("names", "m1", {"names": {"a1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.OK, "not resolve yet"),
     ("os", "m1", {"family": "", "os_id": "arch"}, CheckSeverity.ERROR, "arch"),
     ("os", "m1", {"package_manager": ""}, CheckSeverity.ERROR, "no apt, dnf or yum"),
     ("python", "a1", {"pythons": ()}, CheckSeverity.WARNING, "no python3.11 yet"),

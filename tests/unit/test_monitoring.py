@@ -55,6 +55,7 @@ def test_every_host_has_a_node_exporter_if_one_has_the_role() -> None:
         assert gone == [
             ServiceRemoved(name="mesos-node-exporter", manager="systemd"),
             FileReverted(path="/etc/systemd/system/mesos-node-exporter.service"),
+            FileReverted(path="/var/lib/mesos-node-exporter/certificates.prom"),
         ]
 
 

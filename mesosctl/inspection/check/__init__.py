@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from datetime import UTC, datetime
 from enum import StrEnum
 from statistics import median
 from types import MappingProxyType
@@ -15,6 +16,7 @@ from types import MappingProxyType
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
+from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
 
 
@@ -62,6 +64,7 @@ CHECKS: tuple[Check, ...] = (
     Check("node-ports", "The host can connect to the services on the other hosts; no firewall blocks them."),
     Check("package-source", "Packages can be downloaded, through the declared proxy if there is one."),
     Check("authentication", "Services accept changes only with a password."),
+    Check("certificates", "The installed certificates and their authority are valid for more than 90 days."),
     Check("zookeeper-tls", "A secured cluster encrypts the connections to and among ZooKeeper's servers."),
     Check("volume-trash", "Agents keep destroyed persistent volumes for a while."),
     Check("safety", "No safety check refuses `bootstrap`: it would lose no data, and there are packages for the host."),
@@ -207,3 +210,15 @@ def _host(view: HostView) -> Iterator[CheckResult]:
     yield from mounts.findings(view)
     yield from addresses.findings(view)
     yield from network.findings(view)
+    yield from _certificates(view)
+
+
+def _certificates(view: HostView) -> Iterator[CheckResult]:
+    notices = certificate_expiry.notices(view.cluster, {view.host.name: view.facts.certificates})
+    for notice in notices:
+        yield (view.error if notice.expired else view.warning)("certificates", notice.message, notice.fix)
+    if not view.facts.certificates:
+        yield view.ok("certificates", "none installed")
+    elif not notices:
+        end = datetime.fromtimestamp(min(each.until for each in view.facts.certificates), UTC)
+        yield view.ok("certificates", f"valid until {end:%Y-%m-%d}")

@@ -11,6 +11,7 @@ from mesosctl.model import Role, SelinuxMode
 from mesosctl.tasks import components, java
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import repository as docker_repository
+from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
 
 SYSTEM_MB = 256
@@ -61,6 +62,9 @@ def _python(view: HostView) -> CheckResult:
             f"there is {view.facts.python or 'no Python'}, and the runtime needs 3.11 or newer",
             "install one as python3.11, python3.12 or later, or name another distribution in the inventory",
         )
+    if view.facts.replaced_python:
+        failure = interpreter.failure(view.facts.replaced_python)
+        return view.error("python", failure.message, failure.fix)
     present = dict(view.facts.pythons).get(wanted.path)
     if not present:
         fix = "bootstrap installs it, and so does mesosctl check --fix"

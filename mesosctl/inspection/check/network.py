@@ -10,6 +10,8 @@ from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.ports import Port, calls, listening
 
+CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
+
 
 def findings(view: HostView) -> Iterator[CheckResult]:
     """The results for one host."""
@@ -59,6 +61,7 @@ def _names(view: HostView) -> Iterator[CheckResult]:
         if host is not view.host and is_address(host.address) and host.address != found[host.name][0]
     ]
     written = view.cluster.hosts_file
+    rewritten = written and view.facts.cloud_init_hosts
     if wrong:
         told = [f"{host.name} is {found[host.name][0]} here, {host.address} in the inventory" for host in wrong]
         by_hand = "remove the earlier line in /etc/hosts, or correct the DNS entry"
@@ -67,10 +70,22 @@ def _names(view: HostView) -> Iterator[CheckResult]:
         yield view.warning("names", _several(told), fix + by_hand)
     if unknown and not written:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
+    elif lost := [name for name in unknown if _is_installed(view, name)]:
+        fix = "mesosctl check --fix writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if rewritten else "")
+        yield view.error("names", f"{_several(lost)} no longer resolve{'s' * (len(lost) == 1)}", fix)
+    elif rewritten:
+        yield view.warning(
+            "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT
+        )
     elif unknown:
         yield view.ok("names", f"{len(unknown)} names do not resolve yet; bootstrap writes all into /etc/hosts")
     elif not wrong:
         yield view.ok("names", f"all {len(found)} names resolve")
+
+
+def _is_installed(view: HostView, name: str) -> bool:
+    """Whether bootstrap has written the name into this host's /etc/hosts: it does so before it enables services."""
+    return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
 
 def _ports(view: HostView) -> Iterator[CheckResult]:

@@ -212,7 +212,9 @@ class Containers:
         container_id = executor.container_id
         try:
             await self._start(framework, executor)
-        except (LaunchError, OSError, LookupError, ValueError) as error:
+        except Exception as error:  # whatever it is, the task must not stay staging
+            if not isinstance(error, LaunchError | OSError | LookupError | ValueError):
+                log.exception("Cannot launch container %s", container_id)
             await self._clean_up(executor)
             self.agent.container_failed(container_id, f"Failed to launch container: {error}")
         except asyncio.CancelledError:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import socket
 import subprocess
 import sys
@@ -66,6 +67,10 @@ class ForkServer:
 
     def launch(self, request: SpawnRequest) -> None:
         """Request an executor; the files stdout and stderr are in its directory. Raises LaunchError."""
+        if not os.path.exists(sys.executable):  # an executor would fail or hang at its next import
+            raise LaunchError(
+                f"The agent's Python is gone ({os.path.realpath(sys.executable)}): run mesosctl bootstrap"
+            )
         try:
             self.start()
         except OSError as error:

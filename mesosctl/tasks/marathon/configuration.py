@@ -50,6 +50,8 @@ class MarathonUnit(NamedTuple):
     cluster: str
     start: str
     nofile: int
+    directories: tuple[str, ...]
+    """Their file systems are mounted before the service starts."""
 
 
 class StartScript(NamedTuple):
@@ -108,7 +110,8 @@ def _keystore(cluster: Cluster, host: Host) -> Resource:
 def _service_file(cluster: Cluster, facts: Facts, start: str) -> File:
     path, nofile = _service_path(facts), cluster.limits.nofile
     if facts.init == "systemd":
-        return File(path=path, content=render(path[1:], MarathonUnit(cluster.name, start, nofile)), notify=(NAME,))
+        unit = MarathonUnit(cluster.name, start, nofile, (cluster.marathon.home, cluster.mesos.log_dir))
+        return File(path=path, content=render(path[1:], unit), notify=(NAME,))
     content = render(path[1:], StartScript(start, log_file(cluster), nofile))
     return File(path=path, content=content, mode="0755", notify=(NAME,))
 

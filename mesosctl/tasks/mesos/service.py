@@ -48,6 +48,8 @@ class MesosUnit(NamedTuple):
     cluster: str
     launcher: str
     nofile: int
+    directories: tuple[str, ...]
+    """Their file systems are mounted before the service starts."""
 
 
 class HelperScript(NamedTuple):
@@ -72,15 +74,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             for program in programs
         ]
     launcher = render(LAUNCHER[1:], Launcher(configuration_directory(cluster), prefix))
-    unit = MesosUnit(cluster.name, LAUNCHER, cluster.limits.nofile)
     units = {_unit_path(program, facts): program for program in programs}
     return [
         *found,
         File(path=LAUNCHER, content=launcher, mode="0755", notify=programs)
         if programs
         else FileReverted(path=LAUNCHER),
-        *(File(path=path, content=render(path[1:], unit), notify=(program,)) for path, program in units.items()),
+        *(
+            File(path=path, content=render(path[1:], _unit(cluster, program)), notify=(program,))
+            for path, program in units.items()
+        ),
     ]
+
+
+def _unit(cluster: Cluster, program: str) -> MesosUnit:
+    mesos = cluster.mesos
+    directories = ((mesos.master if program == MASTER else mesos.agent).work_dir, mesos.log_dir, mesos.prefix)
+    return MesosUnit(cluster.name, LAUNCHER, cluster.limits.nofile, tuple(dict.fromkeys(directories)))
 
 
 def _unit_path(program: str, facts: Facts) -> str:

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.tasks.certificate_expiry import NOTICE
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon import service as marathon_service
@@ -71,6 +72,7 @@ class Rules(NamedTuple):
     """The name of its framework, "" without a Marathon."""
     bundled: int
     least_free_bytes: int
+    notice_days: int
 
 
 def files(cluster: Cluster) -> list[Resource]:
@@ -157,4 +159,5 @@ def _rules(cluster: Cluster) -> Rules:
         marathon=marathon_service.framework(cluster) if cluster.with_role(Role.MARATHON) else "",
         bundled=int(cluster.distribution == "bundled"),
         least_free_bytes=LEAST_FREE_MB * 10**6,
+        notice_days=NOTICE.days,
     )

@@ -28,6 +28,7 @@ from mesosctl.resources.types import (
     Service,
     ServiceRemoved,
 )
+from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.ask import get
 from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.monitoring import configuration
@@ -46,6 +47,7 @@ TITLE = "Monitoring"
 NODE_EXPORTER, ASKER = "mesos-node-exporter", "mesos-metrics"
 TEXTFILES = "/var/lib/mesos-node-exporter"
 """Files with metrics, which the node exporter adds to its own."""
+CERTIFICATES = f"{TEXTFILES}/certificates.prom"
 SCRIPT = f"/usr/local/sbin/{ASKER}"
 
 
@@ -74,6 +76,7 @@ class PrometheusUnit(NamedTuple):
     folder: str = ""
     """Of the metrics that it keeps or reads."""
     days: int = 0
+    mounts_flag: str = ""
 
 
 class Questions(NamedTuple):
@@ -89,7 +92,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     monitored = bool(cluster.with_role(Role.MONITORING))
     found: list[Resource] = []
     for service, is_expected, of_service, files in (
-        (NODE_EXPORTER, monitored, _node_exporter, ()),
+        (NODE_EXPORTER, monitored, _node_exporter, (CERTIFICATES,)),
         (ASKER, monitored and _questions(cluster, host) is not None, _asker, (SCRIPT,)),
         (PROMETHEUS, host.has(Role.MONITORING), _prometheus, configuration.FILES),
     ):
@@ -128,13 +131,35 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
 def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     its = cluster.settings(Monitoring)
     unit = PrometheusUnit(cluster.name, EXPORTER.program(its.node_exporter), its.node_port, TEXTFILES)
+    if not its.node_exporter:
+        unit = unit._replace(mounts_flag=_mounts_flag(facts))
     return [
         *_software(EXPORTER, its.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
         Directory(path=TEXTFILES),
+        _certificate_metrics(cluster, host),
         _unit_file(NODE_EXPORTER, unit),
         _service(NODE_EXPORTER, its.node_port, "/", facts),
     ]
+
+
+def _mounts_flag(facts: Facts) -> str:
+    """The flag that overrides Debian's build, which leaves out disks below /mnt and /media. Version 1.2 renamed it."""
+    release = facts.os_version.partition(".")[0]
+    is_old = release.isdigit() and int(release) < {"debian": 12, "ubuntu": 22}.get(facts.os_id, 0)
+    return "ignored-mount-points" if is_old else "mount-points-exclude"
+
+
+def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
+    """When the certificates end that the same run installs. A host that misses a renewal keeps the old dates."""
+    authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+    expiries = certificate_expiry.expiries([host.certificate + authorities] if host.certificate else [])
+    if not expiries:
+        return FileReverted(path=CERTIFICATES)
+    name = "mesosctl_certificate_expiry_timestamp_seconds"
+    lines = [f"# HELP {name} When the host's certificate, or its authority, expires.", f"# TYPE {name} gauge"]
+    lines += [f'{name}{{kind="{each.kind}"}} {each.until}' for each in expiries]
+    return File(path=CERTIFICATES, content="\n".join(lines) + "\n")
 
 
 def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -1,12 +1,13 @@
 """ZooKeeper as a component: its place in the cluster, and how its servers report whether they have a quorum.
 
 The verdict is based on each server's own report (`srvr`): it names a mode only while the server takes part in a quorum.
+One that opens no session counts as missing, whatever it reports.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
@@ -14,12 +15,16 @@ from pathlib import Path
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
+from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Folders
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, majority, members
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
+
+NO_SESSION = "no-session"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,10 +39,11 @@ class ZooKeeperMember:
     latency: str = ""
     """Minimum/average/maximum in milliseconds."""
     nodes: int = 0
+    refuses_sessions: bool = False
 
     @property
     def columns(self) -> tuple[str, ...]:
-        return (self.mode, str(self.connections))
+        return ("" if self.refuses_sessions else self.mode, str(self.connections))
 
 
 class Verdict(StrEnum):
@@ -88,7 +94,12 @@ class Ensemble:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    return f"""{service.srvr(cluster)} | tr -d '\\r' | sed "s/^/$n srvr /"\n"""
+    refuses = service.refuses_sessions(cluster, '"$_srvr"', tls_unless=f"{STATE_DIR}/dirty/zookeeper")
+    return f"""\
+_srvr=$({service.srvr(cluster)} | tr -d '\\r')
+printf '%s\\n' "$_srvr" | sed "s/^/$n srvr /"
+if {refuses}; then tell refuses_sessions yes; fi
+"""
 
 
 def read(answer: PrintedValues) -> ZooKeeperMember:
@@ -106,7 +117,15 @@ def read(answer: PrintedValues) -> ZooKeeperMember:
         connections=max(0, count("Connections") - 1),  # one connection is ours
         latency=fields.get("Latency min/avg/max", ""),
         nodes=count("Node count"),
+        refuses_sessions=bool(answer.first("refuses_sessions")),
     )
+
+
+def _problems(member: ZooKeeperMember) -> Iterator[HostFailure]:
+    if member.refuses_sessions:
+        message = f"ZooKeeper reports the mode {member.mode}, but opens no session for a client"
+        fix = "mesosctl logs zookeeper shows why; after a change of members, restart the leader's zookeeper.service"
+        yield HostFailure(cause=NO_SESSION, message=message, fix=fix)
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
@@ -162,5 +181,7 @@ COMPONENT = Component(
     address=lambda cluster, host: endpoint(host.address, cluster.zookeeper.client_port),
     open_to_all=lambda cluster, host: "" if cluster.zookeeper.credentials else "change every app and who leads",
     leftovers=_leftovers,
-    probe=Probe(title="ZooKeeper", key="member", summary_key="ensemble", ask=ask, read=read, judge=judge),
+    probe=Probe(
+        title="ZooKeeper", key="member", summary_key="ensemble", ask=ask, read=read, judge=judge, problems=_problems
+    ),
 )

@@ -53,12 +53,15 @@ class ProcessSettings(NamedTuple):
     class_path: str
     launcher: str
     nofile: int
+    directories: tuple[str, ...]
+    """Their file systems are mounted before the service starts."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
         return [*_retired(facts), *tls.removed(facts)]
     zookeeper = cluster.zookeeper
+    folders = (zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir, zookeeper.log_dir)
     process = ProcessSettings(
         cluster.name,
         zookeeper.user,
@@ -67,6 +70,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         class_path(cluster),
         LAUNCHER,
         cluster.limits.nofile,
+        tuple(dict.fromkeys(folders)),
     )
 
     def file(path: str, content: str, mode: str = "0644") -> File:
@@ -80,7 +84,6 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         owner = user if path in (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir) else ""
         return Directory(path=path, mode="0750", owner=owner or zookeeper.user, group=owner or zookeeper.user)
 
-    folders = [zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir, zookeeper.log_dir]
     service = (UNIT, "0644") if facts.init == "systemd" else (SCRIPT, "0755")
     return [
         Account(name=zookeeper.user, home=zookeeper.data_dir),

@@ -1,8 +1,8 @@
 """The service of the ensemble: ZooKeeper runs on every host with the role, and takes part in the quorum.
 
-`ready` and `member` query the server with `srvr`: it names a mode only while the server takes part. A server that may
-not answer counts as a member, so that it restarts in its turn. A server whose data, port or user change is moved in its
-turn, while it is stopped.
+`member` queries the server with `srvr`: it names a mode only while the server takes part. `ready` also opens a session.
+A server that may not answer counts as a member, so that it restarts in its turn. A server whose data, port or user
+change is moved in its turn, while it is stopped.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
 from mesosctl.tasks.zookeeper import place as zookeeper_place
+from mesosctl.tasks.zookeeper import session
+from mesosctl.tasks.zookeeper.tls import KEYSTORE
 from mesosctl.templates.filters import sh
 
 TITLE = "ZooKeeper service"
@@ -60,13 +62,25 @@ def answer(cluster: Cluster, word: str) -> str:
     return f"timeout 5 bash -c {sh('; '.join([f'port={cluster.zookeeper.client_port}', *_PLACE, connect]))} 2>/dev/null"
 
 
+def refuses_sessions(cluster: Cluster, srvr_answer: str, *, tls_unless: str = "") -> str:
+    """A sh command that succeeds if the host's server reports a mode in that answer, but opens no session.
+
+    `tls_unless`: a file whose existence means that the server may not have read its zoo.cfg yet.
+    """
+    tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
+    place = "; ".join((f"port={cluster.zookeeper.client_port}", *_PLACE, tls))
+    place += f"; [ ! -e {sh(tls_unless)} ] || tls=" if tls_unless else ""
+    return f"{{ {session.is_in_use(srvr_answer)} && ! {session.opens(place)}; }}"
+
+
 def _ready(cluster: Cluster, host: Host) -> str:
     """A sh command that succeeds once the server works.
 
     Of two servers neither works without the other. If a single server gets a second one, that one starts first, and has
     to wait until the first one, which still serves alone, is restarted with the new configuration.
     """
-    ready = f"{srvr(cluster)} | grep -q '^Mode: '"
+    refuses = refuses_sessions(cluster, '"$_srvr"')
+    ready = f"""{{ _srvr=$({srvr(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
     others = [other for other in cluster.with_role(Role.ZOOKEEPER) if other is not host]
     if len(others) != 1:
         return ready

@@ -1,0 +1,114 @@
+"""When certificates expire: those that hosts have installed, and the authority that has signed them."""
+
+from __future__ import annotations
+
+import base64
+import re
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from mesosctl.model import Cluster, Role
+from mesosctl.model.expiry import AUTHORITY, HOST, Expiry
+from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.zookeeper import tls as zookeeper_tls
+from mesosctl.templates.filters import sh
+from mesosctl.text import plural
+
+NOTICE = timedelta(days=90)
+"""How long before its end a certificate is reported."""
+_PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
+
+
+@dataclass(frozen=True, slots=True)
+class ExpiryNotice:
+    """Certificates of one kind that have expired, or will soon."""
+
+    kind: str
+    hosts: tuple[str, ...]
+    expired: bool
+    message: str
+    fix: str
+
+
+def question(cluster: Cluster) -> str:
+    """Shell commands that tell `certificates`: the host's own, then its authorities. No key leaves the host."""
+    if not cluster.mesos.tls:
+        return ""
+    directory = configuration_directory(cluster)
+    pairs = (
+        (f"{directory}/certificate.pem", f"{directory}/ca.pem"),
+        (zookeeper_tls.KEYSTORE, zookeeper_tls.TRUSTSTORE),
+    )
+    return "".join(
+        f"[ ! -f {sh(own)} ] || tell certificates \"$(sed -n '/^-----BEGIN CERTIFICATE/,/^-----END CERTIFICATE/p' "
+        f'{sh(own)} {sh(trusted)} 2>/dev/null | base64 -w 0)"\n'
+        for own, trusted in pairs
+    )
+
+
+def read(answers: Iterable[str]) -> tuple[Expiry, ...]:
+    """The earliest expiry of each kind in the answers to `question`."""
+    return expiries(base64.b64decode(answer).decode(errors="replace") for answer in answers)
+
+
+def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
+    """The earliest expiry of each kind. A chain is a host's certificate followed by authorities, as PEM."""
+    ends = sorted((each for chain in chains for each in _of_chain(chain)), key=lambda each: -each.until)
+    earliest = {each.kind: each for each in ends}
+    return tuple(earliest[kind] for kind in (HOST, AUTHORITY) if kind in earliest)
+
+
+def _of_chain(chain: str) -> Iterator[Expiry]:
+    """Authorities that have not signed the host's certificate do not count: bundles keep expired ones."""
+    from cryptography import x509
+
+    certificates = []
+    for pem in _PEM.findall(chain):
+        with suppress(ValueError):
+            certificates.append(x509.load_pem_x509_certificate(pem.encode()))
+    if not certificates:
+        return
+    signed, *others = certificates
+    yield Expiry(HOST, int(signed.not_valid_after_utc.timestamp()))
+    while issuers := [each for each in others if each.subject == signed.issuer]:
+        others = [each for each in others if each not in issuers]
+        signed = max(issuers, key=lambda each: each.not_valid_after_utc)
+        yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
+
+
+def notices(
+    cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None
+) -> list[ExpiryNotice]:
+    """One for each kind of certificate that ends within `NOTICE` on any host; the authority comes first."""
+    now, result = now or datetime.now(UTC), []
+    for kind, subject in ((AUTHORITY, "the certificate authority"), (HOST, "the certificate")):
+        ends = {
+            host: end
+            for host, known in of_host.items()
+            for each in known
+            if each.kind == kind and (end := datetime.fromtimestamp(each.until, UTC)) - now <= NOTICE
+        }
+        if not ends:
+            continue
+        first, expired = min(ends.values()), {host for host, end in ends.items() if end <= now}
+        when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
+        hosts = tuple(host for host in ends if host in expired or not expired)
+        message = f"{subject} {when} on {first:%Y-%m-%d}"
+        result.append(ExpiryNotice(kind, hosts, bool(expired), message, _fix(cluster, kind, expired)))
+    return result
+
+
+def renewal(cluster: Cluster, expired: set[str]) -> str:
+    """The commands that renew certificates. A restarted ZooKeeper server would reject peers with expired ones."""
+    servers = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
+    if zookeeper_tls.is_declared(cluster) and len(servers) > 1 and servers & expired:
+        return "mesosctl stop-cluster && mesosctl bootstrap && mesosctl start-cluster"
+    return "mesosctl bootstrap"
+
+
+def _fix(cluster: Cluster, kind: str, expired: set[str]) -> str:
+    if not cluster.secure:
+        return "replace the files of mesos.tls, then mesosctl bootstrap"
+    return "mesosctl secure --rotate" if kind == AUTHORITY else renewal(cluster, expired)
