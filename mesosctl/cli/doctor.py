@@ -1,64 +1,78 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
-The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text]} with the fields of
-`mesosctl.inspection.doctor`.
+The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text], "apps": [AppDiagnosis],
+"probes": [AgentProbe]} with the fields of those classes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import asdict
 from pathlib import Path
 
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
+from mesosctl.cli.health_lines import app_lines, certificate_lines
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.inspection import status
-from mesosctl.inspection.check import findings
-from mesosctl.inspection.doctor import Cause, diagnose, effects, installed_certificates
-from mesosctl.text import host_list
+from mesosctl.inspection.agent_probes import ProbeVerdict
+from mesosctl.inspection.doctor import Cause, effects
+from mesosctl.inspection.examination import Examination, examine
+from mesosctl.inspection.work_causes import drained
+from mesosctl.model import Cluster
+from mesosctl.text import host_list, plural
 
 
 @click.command(short_help="Find out why the cluster is not healthy.")
 @inventory_option
+@click.option("--no-probe", is_flag=True, help="Only look: launch no task on the agents.")
 @run_options
-def doctor(inventory: Path, options: RunOptions) -> ExitCode:
+def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     """Find out why the cluster is not healthy.
 
     Lists causes first, each with its evidence and what fixes it: unreachable hosts, full disks, wrong clocks, ports
     that are taken or blocked, expired certificates, services that keep exiting, a configuration that differs from the
-    inventory, a lost quorum. Changes nothing. Exits with 0 if there is nothing to fix, otherwise with 1.
+    inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
+    log and connects to its port; changes nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps
+    that fail by their own fault are listed, and do not count.
     """
     session = Session(inventory, options)
     with session.run("doctor") as run:
-        run.gather(deep=True)
-        certificates = installed_certificates(run)
-        found = status.gather(run)
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    checked = findings(session.cluster, run.facts, failures)
-    causes = diagnose(session.cluster, run.facts, checked, found, certificates=certificates)
-    healthy = not causes and found.green
+        result = examine(run, probe=not no_probe)
     if options.for_programs:
-        document = {"cluster": session.cluster.name, "healthy": healthy, "causes": [asdict(cause) for cause in causes]}
-        print_document({**document, "effects": effects(found)}, options.output)
+        document = {
+            "cluster": session.cluster.name,
+            "healthy": result.healthy,
+            "causes": [asdict(cause) for cause in result.causes],
+            "effects": effects(result.status),
+            "apps": [asdict(app) for app in result.status.troubled],
+            "probes": [asdict(probe) for probe in result.probes],
+        }
+        print_document(document, options.output)
     else:
-        for number, cause in enumerate(causes, 1):
+        for number, cause in enumerate(result.causes, 1):
             _show(number, cause)
-        for effect in effects(found):
-            click.echo(wrapped(effect))
-        verdict = (
-            click.style("healthy", fg="green", bold=True)
-            if healthy
-            else f"{len(causes)} to fix"
-            if causes
-            else "not healthy"
-        )
-        click.echo(f"doctor {session.cluster.name}: {verdict}")
-    return ExitCode.OK if healthy else ExitCode.FAILED
+        for line in _summary(session.cluster, result):
+            click.echo(wrapped(line))
+    return ExitCode.OK if result.healthy else ExitCode.FAILED
+
+
+def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
+    yield from effects(result.status)
+    yield from app_lines(result.status)
+    if not any(cause.id in ("certificate", "authority") for cause in result.causes):
+        yield from certificate_lines(cluster, result.status)
+    if hosts := drained(result.status):
+        yield f"Drained: {host_list(hosts, 60)}; after the maintenance: mesosctl undrain {hosts[0]}"
+    if passed := sum(probe.verdict is ProbeVerdict.PASSED for probe in result.probes):
+        yield f"Probes: {passed} of {plural(len(result.probes), 'agent')} ran a task, with its log and port in reach"
+    skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
+    for reason in dict.fromkeys(probe.message for probe in skipped):
+        yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
+    unhealthy = f"{len(result.causes)} to fix" if result.causes else "not healthy"
+    yield f"doctor {cluster.name}: {click.style('healthy', fg='green', bold=True) if result.healthy else unhealthy}"
 
 
 def _show(number: int, cause: Cause) -> None:

@@ -73,8 +73,8 @@ def verify(
 
     A testinfra suite checks each host over SSH, and the cluster as a whole unless --limit excludes hosts: files, modes
     and owners, services, the proxy settings of every tool, SELinux, ZooKeeper's quorum, one leading master, registered
-    agents, a leading Marathon. Changes nothing. Exits with 0 if all checks pass, with 1 if one fails or a host cannot
-    be reached.
+    agents, a leading Marathon. Runs a short-lived task on each agent, and changes nothing else. Exits with 0 if all
+    checks pass, with 1 if one fails or a host cannot be reached.
     """
     options = RunOptions(**given)  # type: ignore[arg-type]
     if junit and not junit.absolute().parent.is_dir():

@@ -88,7 +88,7 @@ class HttpServer:
         if "@" in parts.netloc:
             raise UsageError("others could see a login in the address", fix="give the login with --user")
         self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
-        self._login = login
+        self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
         self._dial = dial or _direct
         self._connection: http.client.HTTPConnection | None = None
@@ -103,7 +103,13 @@ class HttpServer:
         return self.request("GET", path, query=query)
 
     def request(
-        self, method: str, path: str, body: object = None, *, query: Mapping[str, Any] | None = None
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        *,
+        query: Mapping[str, Any] | None = None,
+        headers: Mapping[str, str] | None = None,
     ) -> HttpAnswer:
         """Send a request; `body` is sent as JSON. Values of `query` may be lists.
 
@@ -111,9 +117,7 @@ class HttpServer:
         TransportError: unresolvable, unreachable, refused, timeout, certificate, connection-lost; and what `dial`
         raises.
         """
-        headers = {"Accept": "application/json, text/plain;q=0.5"}
-        if self._login:
-            headers["Authorization"] = self._login.header
+        headers = {"Accept": "application/json, text/plain;q=0.5", **self._authorization, **(headers or {})}
         data = None
         if body is not None:
             data = json.dumps(body).encode()
@@ -136,6 +140,26 @@ class HttpServer:
         except BaseException:
             self.close()
             raise
+
+    def stream(self, path: str, body: object) -> http.client.HTTPResponse:
+        """POST `body`, and return the answer as soon as its head has come. Raises as `request` does."""
+        self.close()
+        headers = {"Accept": "application/json", "Content-Type": "application/json", **self._authorization}
+        try:
+            self._connection = http.client.HTTPConnection(self._host, self._port)
+            self._connection.sock = self._connect()
+            self._connection.request("POST", self._prefix + path, json.dumps(body).encode(), headers)
+            return self._connection.getresponse()
+        except (OSError, http.client.HTTPException) as error:
+            self.close()
+            raise self._failure(error) from None
+
+    def abort(self) -> None:
+        """End the connection of a `stream`, even while another thread reads it."""
+        connection = self._connection
+        if connection and (opened := connection.sock):
+            with suppress(OSError):
+                socket.socket.shutdown(opened, socket.SHUT_RDWR)  # that of TLS would take its state from the reader
 
     def close(self) -> None:
         if self._connection is not None:

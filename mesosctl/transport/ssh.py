@@ -367,15 +367,20 @@ class Forwarder:
         self._transport = SshTransport(cluster)
         self._connections: dict[str, SshConnection] = {}
 
-    def dial(self, host: str, port: int) -> socket.socket:
+    def connection(self, host: Host) -> SshConnection:
+        """Raises TransportError."""
+        if host.name not in self._connections:
+            self._connections[host.name] = self._transport.connect(host)
+        return self._connections[host.name]
+
+    def dial(self, host: str, port: int, *, via: Host | None = None) -> socket.socket:
         """A connection to a port of a host, given by name or address. Raises TransportError."""
         known = next((each for each in self._cluster.hosts if host in (each.name, each.address)), None)
-        via = known or self._entry
-        if via.name not in self._connections:
-            self._connections[via.name] = self._transport.connect(via)
+        via = via or known or self._entry
+        connection = self.connection(via)
         target = known.address if known else host
         try:
-            channel = self._connections[via.name].channel(target, port)
+            channel = connection.channel(target, port)
         except ChannelException as error:
             raise _refused(error, via, target, port) from None
         except SSHException as error:

@@ -134,14 +134,14 @@ class Scheduler:
         assert (answer.status, answer.read()) == (202, b"")
         connection.close()
 
-    def launch(self, task_id: str, command: str) -> None:
+    def launch(self, task_id: str, command: str, cpus: float = 0.1) -> None:
         offer = self.event("OFFERS")["offers"][0]
         task = {
             "name": task_id,
             "task_id": {"value": task_id},
             "agent_id": offer["agent_id"],
             "resources": [
-                {"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.1}},
+                {"name": "cpus", "type": "SCALAR", "scalar": {"value": cpus}},
                 {"name": "mem", "type": "SCALAR", "scalar": {"value": 32}},
             ],
             "command": {"value": command},

@@ -86,7 +86,7 @@ def test_a_part_of_the_hosts_is_no_cluster(cluster: Cluster) -> None:
 
 
 def test_a_host_of_which_nothing_is_asked_is_left_alone(cluster: Cluster) -> None:
-    assert set(look(cluster, Selection(HOSTS, Role.AGENT))) == {"a1"}
+    assert set(look(cluster, Selection(HOSTS, Role.AGENT))) == {"a1", "cluster"}
     assert {host: looked_at(each) for host, each in look(cluster, Selection(HOSTS, words="names and a1")).items()} == {
         "a1": {"test_names"}
     }

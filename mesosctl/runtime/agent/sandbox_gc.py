@@ -15,6 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.runtime import probe_names
 from mesosctl.runtime.agent.checkpoint import LATEST, META, Store, executor_folder, framework_folder, run_folder
 from mesosctl.runtime.agent.recovery import sandboxed
 from mesosctl.runtime.agent.reserve import ENOUGH, Reserve
@@ -49,6 +50,10 @@ class Sandbox:
     @property
     def agent_id(self) -> str:
         return self.path.parts[-7]
+
+    @property
+    def is_of_probe(self) -> bool:
+        return self.executor_id.startswith(probe_names.EXECUTOR_PREFIX)
 
 
 def mark_ended(directory: str) -> None:
@@ -127,7 +132,8 @@ class SandboxGc:
         sandboxes = await asyncio.to_thread(self._changed)
         ended = {each: at for each, at in sandboxes.items() if not self._registry.find_container(each.container_id)}
         self._pending = len(ended)
-        for sandbox in (each for each, at in ended.items() if at <= self._clock.now() - self._allowed_age):
+        oldest_kept = self._clock.now() - self._allowed_age
+        for sandbox in (each for each, at in ended.items() if at <= oldest_kept or each.is_of_probe):
             if _holds_mount(sandbox.path):
                 log.warning("Keeping %s: something is mounted in it", sandbox.path)
                 self._failed += 1

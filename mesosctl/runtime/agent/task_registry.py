@@ -15,7 +15,7 @@ from itertools import islice
 
 from msgspec.structs import replace
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_protocol, probe_names
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.updates import Forward, StatusUpdates
@@ -210,6 +210,8 @@ class TaskRegistry:
     def retire_framework_if_idle(self, framework: FrameworkRecord) -> None:
         if not framework.executors and framework.id in self.frameworks:
             del self.frameworks[framework.id]
+            if framework.info.name == probe_names.FRAMEWORK:
+                return
             self.completed_frameworks[framework.id] = framework
             if len(self.completed_frameworks) > MAX_COMPLETED_FRAMEWORKS:
                 del self.completed_frameworks[next(iter(self.completed_frameworks))]

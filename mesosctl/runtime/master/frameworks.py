@@ -6,7 +6,7 @@ import logging
 
 import msgspec
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_protocol, probe_names
 from mesosctl.runtime.master.actions import (
     CloseScheduler,
     FrameworkAdded,
@@ -294,6 +294,9 @@ class Frameworks:
         return framework
 
     def _complete(self, framework: Framework) -> None:
+        if framework.info.name == probe_names.FRAMEWORK:
+            for earlier in [each for each in self._state.completed.values() if each.info.name == framework.info.name]:
+                del self._state.completed[earlier.id]
         self._state.completed[framework.id] = framework
         while len(self._state.completed) > self._state.options.max_completed_frameworks:
             del self._state.completed[next(iter(self._state.completed))]

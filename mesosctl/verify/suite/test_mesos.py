@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import pytest
 from testinfra.host import Host
 
+from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
@@ -192,3 +194,14 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
     active = [each["active"] for each in leading[0].json["slaves"] if each["pid"].rpartition("@")[2] == place]
     assert active, "the leading master does not know it"
     assert any(active), "the leading master has it as not active"
+
+
+@check(Role.AGENT, once=True)
+def test_agents_run_a_task(cluster: Cluster) -> None:
+    """Every agent launches a task and serves its log, and Marathon's hosts reach its port"""
+    probes = probe_agents(cluster, *map(cluster.with_role, (Role.AGENT, Role.MASTER, Role.MARATHON)))
+    failed = [f"{probe.host}: {probe.message}" for probe in probes if probe.failed]
+    assert not failed, "; ".join(failed)
+    skipped = [f"{probe.host}: {probe.message}" for probe in probes if probe.verdict is ProbeVerdict.NOT_PROBED]
+    if skipped:
+        pytest.skip(f"{len(probes) - len(skipped)} passed; not probed: {'; '.join(skipped)}")

@@ -1,0 +1,104 @@
+"""A framework that lives as long as its connection: the master ends its tasks when the client is gone, however it ends.
+
+It speaks the v1 scheduler API of Mesos in JSON (docs/scheduler-http-api.md of Apache Mesos).
+"""
+
+from __future__ import annotations
+
+import http.client
+import json
+import queue
+import threading
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from typing import Any, Self
+
+from mesosctl.errors import MesosctlError
+from mesosctl.transport import TransportError
+from mesosctl.transport.http import HttpServer
+
+Json = dict[str, Any]
+PATH = "/api/v1/scheduler"
+SUBSCRIBE_SECONDS = 15.0
+_NOT_LEADING = (307, 503)
+
+
+class TransientFramework:
+    """`connect` gives a new connection to a URL. Raises MesosctlError if no master accepts the framework."""
+
+    def __init__(self, connect: Callable[[str], HttpServer], masters: Sequence[str], info: Json) -> None:
+        self._connect = connect
+        self._masters = masters
+        self._info = {**info, "failover_timeout": 0, "checkpoint": False}
+        self._events: queue.SimpleQueue[Json] = queue.SimpleQueue()
+        self._id: Json = {}
+        self.leader = ""
+        """The URL of the master."""
+
+    def __enter__(self) -> Self:
+        answer = self._subscribe()
+        self._headers = {"Mesos-Stream-Id": answer.getheader("Mesos-Stream-Id", "")}
+        threading.Thread(target=self._read, args=(answer,), daemon=True).start()
+        try:
+            event = self.next_event(SUBSCRIBE_SECONDS)
+            if not event or "subscribed" not in event:
+                raise MesosctlError("the master does not confirm the subscription")
+        except BaseException:
+            self._stream.abort()
+            raise
+        self._id = event["subscribed"]["framework_id"]
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        try:
+            with suppress(MesosctlError):
+                self.call("TEARDOWN")
+        finally:
+            self._stream.abort()
+
+    def next_event(self, seconds: float) -> Json | None:
+        """None if none comes within that time. Raises MesosctlError once the subscription has ended."""
+        try:
+            event = self._events.get(timeout=max(seconds, 0))
+        except queue.Empty:
+            return None
+        if "error" in event:
+            raise MesosctlError(f"the master has ended the subscription: {event['error'].get('message')}")
+        return event
+
+    def call(self, kind: str, **fields: Any) -> None:
+        """May be used by several threads. Raises MesosctlError."""
+        body = {"framework_id": self._id, "type": kind, **({kind.lower(): fields} if fields else {})}
+        server = self._connect(self.leader)
+        try:
+            answer = server.request("POST", PATH, body, headers=self._headers)
+        finally:
+            server.close()
+        if answer.status >= 300:
+            raise MesosctlError(f"the master refuses {kind}: {answer.body.decode(errors='replace').strip()}")
+
+    def _subscribe(self) -> http.client.HTTPResponse:
+        failure = MesosctlError("no master leads")
+        for url in self._masters:
+            self._stream = self._connect(url)
+            try:
+                answer = self._stream.stream(PATH, {"type": "SUBSCRIBE", "subscribe": {"framework_info": self._info}})
+            except TransportError as error:
+                failure = error
+                continue
+            if answer.status == 200:
+                self.leader = url
+                return answer
+            answer.close()
+            self._stream.close()
+            if answer.status not in _NOT_LEADING:
+                raise MesosctlError(f"the master refuses the probe's framework: {answer.status} {answer.reason}")
+        raise failure
+
+    def _read(self, answer: http.client.HTTPResponse) -> None:
+        """Each record is its length, a line break, and an event."""
+        with suppress(OSError, ValueError, http.client.HTTPException), answer:
+            while length := answer.readline().strip():
+                self._events.put(json.loads(answer.read(int(length))))
+        self._stream.close()
+        self._events.put({"error": {"message": "the connection was closed"}})

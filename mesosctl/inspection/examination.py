@@ -1,0 +1,60 @@
+"""All that `doctor` does: looks at the hosts, asks the services, and probes the agents."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.engine.run import Run
+from mesosctl.inspection import work_causes
+from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
+from mesosctl.inspection.check import findings
+from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
+from mesosctl.inspection.status import ClusterStatus, gather
+from mesosctl.model import Role
+
+
+@dataclass(frozen=True, slots=True)
+class Examination:
+    status: ClusterStatus
+    causes: tuple[Cause, ...]
+    """Those that explain others come first."""
+    probes: tuple[AgentProbe, ...]
+
+    @property
+    def healthy(self) -> bool:
+        return not self.causes and self.status.green
+
+
+def examine(run: Run, *, probe: bool) -> Examination:
+    """Raises KeyboardInterrupt."""
+    cluster = run.cluster
+    run.gather(deep=True)
+    certificates = installed_certificates(run)
+    status = gather(run)
+    if run.report.interrupted:
+        raise KeyboardInterrupt
+    failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
+    causes = diagnose(cluster, run.facts, findings(cluster, run.facts, failures), status, certificates=certificates)
+    probes = _probes(run, status, causes) if probe else []
+    causes = [*work_causes.of_authority(cluster, status), *causes]
+    causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status)]
+    return Examination(status, tuple(causes), tuple(probes))
+
+
+def _probes(run: Run, status: ClusterStatus, causes: Sequence[Cause]) -> list[AgentProbe]:
+    """Agents whose host has a known fault are left out: their probe would only wait, and then repeat it."""
+    faulty = {host for cause in causes for host in cause.hosts}
+    down = {host.host for host in status.hosts if host.failure}
+    standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
+    # A master that does not lead, or may be frozen, is not asked.
+    idle = {name for name, standing in standings.items() if standing and standing.columns[0] != "leader"}
+    masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | idle]
+    marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]
+    agents = [host for host in run.hosts if host.has(Role.AGENT)]
+    probed = probe_agents(run.cluster, [host for host in agents if host.name not in faulty], masters, marathons)
+    by_host = {probe.host: probe for probe in probed}
+    return [
+        by_host.get(host.name) or AgentProbe(host.name, ProbeVerdict.NOT_PROBED, "its host has a fault")
+        for host in agents
+    ]

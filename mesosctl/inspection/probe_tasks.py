@@ -1,0 +1,113 @@
+"""Launches the probe's task on agents, from what the master offers. So it never takes the place of another task."""
+
+from __future__ import annotations
+
+import importlib.resources
+import secrets
+import time
+from collections.abc import Iterator, Mapping
+from concurrent.futures import Executor, Future
+from dataclasses import dataclass, field
+from typing import Any
+
+from mesosctl.apps.scheduler import TransientFramework
+from mesosctl.model import Host
+
+Json = dict[str, Any]
+NAME = "mesosctl-probe"
+"""Of the framework, and the beginning of its tasks' ids. The bundled runtime keeps no history of these."""
+NEEDS = {"cpus": 0.01, "mem": 32.0}
+OFFER_SECONDS = 5.0
+LAUNCH_SECONDS = 30.0
+_STARTING = ("TASK_STAGING", "TASK_STARTING")
+_NOT_THE_AGENT = ("REASON_TASK_UNAUTHORIZED", "REASON_INVALID_OFFERS")
+"""Reasons for a task's end that say nothing of its agent."""
+
+
+@dataclass(slots=True)
+class ProbeTask:
+    host: Host
+    agent_id: str
+    id: str = field(default_factory=lambda: f"{NAME}.{secrets.token_hex(6)}")
+    port: int = 0
+    """0 until it is launched."""
+    running: bool = False
+    failure: str = ""
+    skipped: str = ""
+
+    @property
+    def pending(self) -> bool:
+        return not (self.running or self.failure or self.skipped)
+
+
+def launch(framework: TransientFramework, tasks: Mapping[str, ProbeTask], pool: Executor) -> None:
+    """Returns when none of the tasks (by agent id) is pending. Raises MesosctlError."""
+    calls: list[Future[None]] = []
+    began = time.monotonic()
+    while pending := [task for task in tasks.values() if task.pending]:
+        unplaced = [task for task in pending if not task.port]
+        left = began + OFFER_SECONDS + (0 if unplaced else LAUNCH_SECONDS) - time.monotonic()
+        if event := framework.next_event(left):
+            calls += [pool.submit(framework.call, kind, **fields) for kind, fields in _answers(event, tasks)]
+        elif unplaced:
+            for task in unplaced:
+                task.skipped = "the master offers none of its unreserved resources"
+        else:
+            for call in calls:
+                call.result()  # a call that failed is not the agent's fault
+            for task in pending:
+                task.failure = f"the task was not running after {LAUNCH_SECONDS:g} s"
+    pool.submit(framework.call, "SUPPRESS")
+
+
+def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str, Json]]:
+    """Note an event, and yield the calls that answer it."""
+    unused = []
+    for offer in event.get("offers", {}).get("offers", ()):
+        task = tasks.get(offer["agent_id"]["value"])
+        if task and task.pending and not task.port and (info := _task_info(task, offer)):
+            operation = {"type": "LAUNCH", "launch": {"task_infos": [info]}}
+            yield "ACCEPT", {"offer_ids": [offer["id"]], "operations": [operation], "filters": {"refuse_seconds": 600}}
+        else:
+            unused.append(offer["id"])
+    if unused:
+        yield "DECLINE", {"offer_ids": unused, "filters": {"refuse_seconds": 600}}
+    status = event.get("update", {}).get("status", {})
+    if "uuid" in status:
+        yield "ACKNOWLEDGE", {key: status[key] for key in ("agent_id", "task_id", "uuid")}
+    task = tasks.get(status.get("agent_id", {}).get("value"))
+    if task and task.pending and status["state"] not in _STARTING:
+        told = "".join(filter(str.isprintable, status.get("message") or status["state"]))
+        if status["state"] == "TASK_RUNNING":
+            task.running = True
+        elif status.get("reason") in _NOT_THE_AGENT:
+            task.skipped = told
+        else:
+            task.failure = told
+
+
+def _task_info(task: ProbeTask, offer: Json) -> Json | None:
+    """The task on this offer, with its port set; None if the offer is too small."""
+    free = {
+        each["name"]: each
+        for each in offer.get("resources", ())
+        if each.get("role", "*") == "*" and not each.get("reservations") and "revocable" not in each
+    }
+    ranges = free.get("ports", {}).get("ranges", {}).get("range", ())
+    if not ranges or any(name not in free or free[name]["scalar"]["value"] < need for name, need in NEEDS.items()):
+        return None
+    task.port = max(int(each["end"]) for each in ranges)  # apps that ask for a certain port seldom choose the last
+    resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
+    resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})
+    variables = {"PORT0": str(task.port), "ANY": "::" if ":" in task.host.address else "0.0.0.0"}
+    command = {
+        "value": importlib.resources.files(__package__).joinpath("probe_task.sh").read_text(),
+        "environment": {"variables": [{"name": name, "value": value} for name, value in variables.items()]},
+    }
+    return {
+        "name": NAME,
+        "task_id": {"value": task.id},
+        "agent_id": offer["agent_id"],
+        "resources": resources,
+        "command": command,
+    }
