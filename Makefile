@@ -67,6 +67,7 @@ bench-runtime: system $(VENV)/.ready  ## Speed of the bundled master, agent and 
 chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhile; FAULTS="kill-master disk-agent" for some
 	sh tests/install-system-packages.sh libfaketime
 	$(BIN)/python -m tests.chaos --json chaos.json $(FAULTS)
+	$(if $(FAULTS),,$(BIN)/python -m tests.chaos.outages)
 
 system:
 	@sh tests/install-system-packages.sh

@@ -96,14 +96,14 @@ def _options() -> argparse.Namespace:
 
 
 @contextmanager
-def hosts(name: str, keep: bool) -> Iterator[Lab]:
+def hosts(name: str, keep: bool, count: int = len(MASTERS) + len(AGENTS)) -> Iterator[Lab]:
     """The lab of that name. One that is made now goes away at the end, with all that was kept of it, unless it is to
     stay."""
     there = name in [each.name for each in lab.labs()]
     state = state_home() / name
     old = state.exists()
     try:
-        yield lab.up(name, len(MASTERS) + len(AGENTS), ImageKind.BAKED, say)
+        yield lab.up(name, count, ImageKind.BAKED, say)
     finally:
         if not there and not keep:
             on_signals(signal.SIG_IGN)  # a second Ctrl-C would leave a part of them
