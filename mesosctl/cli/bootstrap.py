@@ -20,8 +20,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
-from mesosctl.operations.base import Plan
-from mesosctl.operations.bootstrap import Bootstrap
+from mesosctl.operations.bootstrap import Bootstrap, BootstrapPlan
 from mesosctl.operations.reset import Reset
 from mesosctl.report import Action, Status
 from mesosctl.text import host_list, versions_text
@@ -38,7 +37,7 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
     Exits with 0 if everything is up to date, with 2 if changes are pending, and with 1 if a host failed.
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
-    return _bootstrap(session, yes=False, dry_run=True, diff=True, accepted=accepted)
+    return _bootstrap(session, Bootstrap("plan"), yes=False, dry_run=True, diff=True, accepted=accepted)
 
 
 @click.command(short_help="Install and configure all hosts as the inventory declares.")
@@ -46,6 +45,7 @@ def plan(inventory: Path, bundle: Path | None, accepted: tuple[str, ...], option
 @change_options
 @bundle_option
 @accept_option
+@click.option("--no-canary", is_flag=True, help="If the version changes, do not try it on a canary first.")
 @run_options
 def bootstrap(
     inventory: Path,
@@ -54,6 +54,7 @@ def bootstrap(
     diff: bool,
     bundle: Path | None,
     accepted: tuple[str, ...],
+    no_canary: bool,
     options: RunOptions,
 ) -> ExitCode:
     """Install and configure all hosts as the inventory declares.
@@ -62,29 +63,59 @@ def bootstrap(
     what differs from the inventory is changed. In a running cluster, new services are started, and ZooKeeper servers
     join and leave one at a time.
 
+    If this changes the version of Mesos or ZooKeeper, a canary goes first, and `mesosctl rollback` can undo it.
+
     Hosts without internet get packages, tarballs and Docker images from a --bundle; see `mesosctl bundle create`.
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
-    return _bootstrap(session, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted)
+    operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary)
+    return _bootstrap(session, operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted)
 
 
-def _bootstrap(session: Session, *, yes: bool, dry_run: bool, diff: bool, accepted: Sequence[str]) -> ExitCode:
-    def show(plan: Plan) -> None:
-        session.show_changes(plan, diffs=diff or dry_run)
-        if plan.report and (new := versions.new_zookeeper(session.cluster, plan.report)):
-            session.say(f"\nInstalls ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
-        if plan.pending and not dry_run:
+def _bootstrap(
+    session: Session, operation: Bootstrap, *, yes: bool, dry_run: bool, diff: bool, accepted: Sequence[str]
+) -> ExitCode:
+    def show(plan: BootstrapPlan) -> None:
+        if dry_run or not yes:
+            session.show_changes(plan, diffs=diff or dry_run)
+        _show_versions(session, plan)
+        if plan.pending and not (dry_run or yes):
             session.finish(plan.report)
 
     session.expect_question(answered=yes or dry_run)
-    operation = Bootstrap("plan" if dry_run else "bootstrap")
-    report = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted, show=show).report
-    code = session.finish(report)
-    if code is ExitCode.OK and report and report.count(Status.CHANGED):
+    done = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted, show=show)
+    code = session.finish(done.report)
+    if not done.outcome:
+        return code
+    if failure := done.outcome.canary_failure:
+        session.say(f"\n{versions.after_canary_failure(failure, 'bootstrap')}")
+        session.say("If the inventory has a change that all hosts must make together, add --no-canary.")
+    elif code is ExitCode.OK and done.outcome.report.count(Status.CHANGED):
         # Services that are enabled but not started belong to a cluster that does not run yet.
-        is_idle = any(result.actions == {Action.ENABLE} for _, result in report.results())
-        session.say(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}")
+        is_idle = any(result.actions == {Action.ENABLE} for _, result in done.outcome.report.results())
+        undo = "; mesosctl rollback returns to the previous version" if done.plan.upgrade else ""
+        session.say(f"\nNext: mesosctl {'start-cluster' if is_idle else 'status'}{undo}")
     return code
+
+
+def _show_versions(session: Session, plan: BootstrapPlan) -> None:
+    upgrade = plan.upgrade
+    if not plan.report:
+        return
+    if not upgrade:
+        if new := versions.new_zookeeper(session.cluster, plan.report):
+            session.say(f"\nInstalls ZooKeeper {versions_text(new)} on {host_list(new, 50)}")
+        return
+    say = session.warn if session.options.for_programs else session.say  # the document has no versions
+    say("\nThis changes the version. The previous one will be kept for `mesosctl rollback`.")
+    for line in versions.forward(session.cluster, plan.report, upgrade.before, {}):
+        say(line)
+    if upgrade.finalizes_earlier:
+        say(versions.FINALIZES_EARLIER)
+    if upgrade.why_no_canary:
+        say(f"No canary: {upgrade.why_no_canary}. Services will still restart one at a time.")
+    else:
+        say(versions.canary_line(upgrade.canaries))
 
 
 @click.command(short_help="Undo everything that mesosctl changed on the hosts.")

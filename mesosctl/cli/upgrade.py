@@ -137,6 +137,8 @@ def _show(session: Session, plan: UpgradePlan, *, diffs: bool) -> None:
         session.say(f"  {service} will restart on {host_list(names, 60)}")
     for note, names_concerned in plan.notes.items():
         session.say(f"{host_list(names_concerned, 60)}: {note}")
+    if plan.finalizes_earlier:
+        session.say(versions.FINALIZES_EARLIER)
     session.say(versions.canary_line(plan.canaries))
     if diffs:
         session.show_changes(plan, diffs=True)

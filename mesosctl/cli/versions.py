@@ -17,6 +17,8 @@ from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.tasks.zookeeper.package import HOME, PACKAGE
 from mesosctl.text import host_list, versions_text
 
+FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
+
 
 def present(hosts: Sequence[HostStatus]) -> Iterator[str]:
     """The versions of Mesos and ZooKeeper, or each version with its hosts."""

@@ -142,6 +142,7 @@ class FactsReader(PrintedValues):
             },
             uploads=frozenset(self.all("upload")),
             releases=frozenset(self.pairs("release")),
+            upgrading=bool(self.first("upgrading")),
             enabled=frozenset(self.all("enabled")),
             started=frozenset(self.all("started")),
             running=frozenset(self.all("running")),

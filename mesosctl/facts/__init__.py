@@ -120,6 +120,8 @@ class Facts:
     """SHA-256 of the archives that are on the host already."""
     releases: frozenset[tuple[str, str]] = frozenset()
     """Path and SHA-256 of the archives that are unpacked already."""
+    upgrading: bool = False
+    """An upgrade has begun, and has not reached all hosts yet."""
     enabled: frozenset[str] = frozenset()
     """The services that mesosctl has enabled, whatever the host's roles are now."""
     started: frozenset[str] = frozenset()

@@ -74,6 +74,7 @@ fi
 for _file in "$S"/upload/*; do
 	if [ -f "$_file" ]; then note upload "${_file##*/}"; fi
 done
+if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgrading 1; fi
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
 	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
 done

@@ -2,21 +2,53 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass, replace
+
 from mesosctl.operations import workflow
-from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.base import Operation, Plan, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.removals import SOFTWARE
+from mesosctl.operations.upgrade import canary, implicit
+from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import Mode
 from mesosctl.tasks.proxy import tools as proxy
 
 
-class Bootstrap(Operation[Plan, Outcome]):
-    def __init__(self, action: str = "bootstrap") -> None:
-        self.action = action
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BootstrapPlan(Plan):
+    upgrade: implicit.ImplicitUpgrade | None = None
+    """None if the hosts keep their versions."""
 
-    def plan(self, context: Context) -> Plan:
+
+@dataclass
+class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
+    action: str = "bootstrap"
+    use_canary: bool = True
+
+    def plan(self, context: Context) -> BootstrapPlan:
         for warning in proxy.warnings(context.cluster):
             context.events.warn(f"warning: {warning}")
-        return planned(context, workflow.steps_for(context.limit), "Make these changes?")
+        steps = workflow.steps_for(context.limit)
+        may_upgrade = _installs(context) and implicit.is_possible(context)
+        plan = planned(replace(context, preview=context.preview or may_upgrade), steps, "Make these changes?")
+        dry_run = plan.report if may_upgrade and plan.pending else None
+        if dry_run and (new_version := implicit.planned(context, dry_run, use_canary=self.use_canary)):
+            return BootstrapPlan(**plan.fields(), upgrade=new_version)
+        # A dry run that nobody asked for is not shown, and does not stand in for the run.
+        return BootstrapPlan(**plan.fields()) if context.preview else BootstrapPlan(steps=steps)
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
-        return Outcome(report=context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True))
+    def apply(self, plan: BootstrapPlan, context: Context) -> canary.Upgraded:
+        selected = (context.facts.get(host.name) for host in context.limit.hosts)
+        resumes = context.limit.stages is None and any(facts and facts.upgrading for facts in selected)
+        if not (plan.upgrade or resumes):
+            mode = Mode(write=True, diff=context.diff)
+            return canary.Upgraded(report=context.execute(plan.steps, mode, final=True))
+        steps = [upgrade.keep_step({}), *plan.steps] if plan.upgrade else plan.steps
+        before, canaries = (plan.upgrade.before, plan.upgrade.canaries) if plan.upgrade else ({}, ())
+        if plan.upgrade and plan.upgrade.finalizes_earlier:
+            canary.finalize_earlier(context)
+        return canary.roll_out(context, before, canaries, steps, implicit=True)
+
+
+def _installs(context: Context) -> bool:
+    return context.limit.stages is None or SOFTWARE.name in context.limit.stages

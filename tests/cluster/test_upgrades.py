@@ -88,9 +88,11 @@ def test_the_last_release_takes_over_again_after_a_rollback(cluster, previous, w
     previous.mesosctl("plan")
 
 
-def test_a_finalized_upgrade_stays(cluster, workload):
+def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload):
     with workload.unharmed():
-        cluster.mesosctl("upgrade", "--yes")
+        screen = cluster.mesosctl("bootstrap", "--yes").stdout
+        assert f"Mesos: 0.2.0 → {__version__}\nCanary: h1." in screen
+        cluster.mesosctl("rollback", "--dry-run", expect=ExitCode.CHANGES_PENDING)
         cluster.mesosctl("upgrade", "--finalize", "--yes")
         cluster.mesosctl("rollback", "--yes", expect=ExitCode.REFUSED)
     cluster.mesosctl("plan")

@@ -47,26 +47,33 @@ def roll_out(
     context: Context,
     before: Mapping[str, HostStatus],
     canaries: Sequence[Host],
-    trial: Sequence[Step],
     steps: Sequence[Step],
+    *,
+    implicit: bool = False,
 ) -> Upgraded:
-    """Take the canaries through the `trial`, and if they work afterwards, all selected hosts through the `steps`."""
+    """Take the canaries through the steps, and if they work afterwards, all selected hosts."""
     mode = Mode(write=True, diff=context.diff)
     report = None
     if canaries:
-        report = context.on(*canaries).execute(trial, mode)
+        report = context.on(*canaries).execute(steps, mode)
         _judge(context, report, before, canaries)
         if report.interrupted:
             return Upgraded(report=report)
         if report.failed:
             return Upgraded(report=report, canary_failure=_roll_back(context, before, canaries))
-    if not report or steps is not trial or len(canaries) < len(context.limit.hosts):
+    if not report or len(canaries) < len(context.limit.hosts):
         rest = context.execute(steps, mode)
         report = with_canaries(rest, report) if report else rest
     if not report.failed:
         with context.run(writes=True, final=True) as run:
-            upgrade.mark_complete(run)
+            upgrade.mark_complete(run, implicit=implicit)
     return Upgraded(report=report)
+
+
+def finalize_earlier(context: Context) -> None:
+    """Delete what the rollback of an earlier upgrade needs. The next run reports the hosts that fail."""
+    if context.execute(upgrade.finalize_steps(), APPLY, guarded=False).interrupted:
+        raise KeyboardInterrupt
 
 
 def with_canaries(report: Report, trial: Report) -> Report:

@@ -26,6 +26,8 @@ class UpgradePlan(Plan):
     canaries: Sequence[Host]
     notes: Mapping[str, Sequence[str]]
     """What operators should know before they agree, with the hosts that it concerns."""
+    finalizes_earlier: bool
+    """The hosts still keep the version from before an upgrade by `bootstrap`."""
 
 
 @dataclass
@@ -47,9 +49,12 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             for name in names:
                 report.hosts[name].notes.append(note)
         due = set() if report.interrupted else _due(report)
+        finalizes_earlier = False
         if due and any(host.former_version for host in before.values()):
             with context.run() as run:
-                upgrade.refuse_unfinalized(upgrade.former(run), due)
+                former = upgrade.former(run)
+            upgrade.refuse_unfinalized(former, due)
+            finalizes_earlier = former.blocks(due)
         return UpgradePlan(
             pending=bool(due),
             question=f"Upgrade {context.cluster.name}?",
@@ -59,10 +64,13 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             packages=packages,
             canaries=upgrade.canaries([host for host in context.limit.hosts if host.name in due], before),
             notes=notes,
+            finalizes_earlier=finalizes_earlier,
         )
 
     def apply(self, plan: UpgradePlan, context: Context) -> canary.Upgraded:
-        outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps, plan.steps)
+        if plan.finalizes_earlier:
+            canary.finalize_earlier(context)
+        outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps)
         for host in outcome.report.hosts.values():
             if host.failure:  # the causes say what to do after a `bootstrap`
                 host.failure = replace(

@@ -16,7 +16,7 @@ trust() {
 }
 if [ -f "$S/former/paths" ]; then
 	tell kept "$(readlink "$former_release")"
-	[ ! -f "$S/former/complete" ] || tell complete yes
+	[ ! -f "$S/former/complete" ] || tell complete "$(cat "$S/former/complete")"
 	[ ! -f "$S/former/packages" ] || sed "s/^/$n package /" "$S/former/packages"
 	_was=$S/former/files/$(printf %s "$zookeeper" | tr / %)
 	if [ -d "$_was" ] && ! cmp -s "$_was/.mesosctl-archive" "$zookeeper/.mesosctl-archive"; then

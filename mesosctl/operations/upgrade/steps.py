@@ -37,6 +37,9 @@ DISCARD = Stage("finish", "Copies of the former version's files", ())
 SERVICES = tuple(tasks.stage(name) for name in ("zookeeper", "masters", "agents", "marathons"))
 """Of what is upgraded, in the order of the restarts."""
 
+IMPLICIT = "bootstrap"
+"""The content of the mark of a complete upgrade, if `bootstrap` has made it."""
+
 PATIENCE = 600
 """Seconds until a service has to be ready. One that is merely slow is no reason to return to the former version.
 One that keeps exiting is noticed long before."""
@@ -45,14 +48,20 @@ Running = Mapping[str, Collection[str]]
 """The services that are meant to run, by host."""
 
 
-def upgrade_steps(versions: Versions) -> list[Step]:
-    """Keep the present version's files, then install, configure and restart. `versions`: of OS packages."""
+def keep_step(versions: Versions) -> Step:
+    """Keep the files of the present version that an upgrade may change. `versions`: of OS packages."""
     stages = (SOFTWARE, tasks.stage("configure"), *SERVICES)
 
     def keep(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        wanted = [item for stage in stages for item in tasks.resources_of(stage, cluster, host, facts)]
+        resources = [item for stage in stages for item in tasks.resources_of(stage, cluster, host, facts)]
         packages = {each.name: each.installed for each in versions.get(host.name, HostPackages()).changes}
-        return [former_version.keep(wanted, facts, packages)] if host.roles else []
+        return [former_version.keep(resources, facts, packages)] if host.roles else []
+
+    return Step(KEEP, keep)
+
+
+def upgrade_steps(versions: Versions) -> list[Step]:
+    """Keep the present version's files, then install, configure and restart. `versions`: of OS packages."""
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         found = tasks.resources_of(SOFTWARE, cluster, host, facts)
@@ -62,7 +71,7 @@ def upgrade_steps(versions: Versions) -> list[Step]:
         return [*turn(stage.name, cluster, host, facts, versions), *_patiently(stage, cluster, host, facts)]
 
     return [
-        Step(KEEP, keep),
+        keep_step(versions),
         Step(SOFTWARE, software),
         Step(tasks.stage("configure"), partial(tasks.resources_of, tasks.stage("configure"))),
         *(Step(stage, partial(service, stage)) for stage in SERVICES),
@@ -148,8 +157,8 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
     return sorted(name for name in working(before) if name not in still)
 
 
-def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
-    """Raise RefusedError if the inventory changes more than the version: a rollback could not undo that."""
+def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
+    """The changes of the inventory that a rollback could not undo."""
     reasons = [f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.changes(cluster, facts)]
     for name, its in facts.items():
         host = cluster.host(name)
@@ -159,7 +168,12 @@ def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
             each.service for each in components.of(host) if each.stage in _STAGES and each.service not in its.enabled
         ]
         reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
-    if reasons:
+    return reasons
+
+
+def refuse_upgrade(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    """Raise RefusedError if the inventory changes more than the version."""
+    if reasons := beyond_versions(cluster, facts):
         raise RefusedError(
             "an upgrade changes versions only, but the inventory differs from the cluster in more than that; nothing "
             "was changed:\n" + "\n".join(f"  - {reason}" for reason in reasons),
@@ -185,6 +199,15 @@ class Former:
     """Why that version cannot return."""
     complete: Collection[str] = ()
     """The hosts whose upgrade is complete."""
+    implicit: Collection[str] = ()
+    """Those of them that `bootstrap` has upgraded. Nobody is expected to finalize that."""
+
+    def blocks(self, due: Collection[str]) -> bool:
+        """Whether these hosts still keep the version before an earlier upgrade.
+
+        Hosts keep one previous version. A canary that fails would return to that, not to the one that the others run.
+        """
+        return bool(self.obstacles) or any(name in due for name in self.complete)
 
 
 def former(run: Run) -> Former:
@@ -206,20 +229,19 @@ def former(run: Run) -> Former:
         packages=look(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
         obstacles=reasons,
         complete=[name for name, answer in answers.items() if answer.all("complete")],
+        implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
     )
 
 
-def mark_complete(run: Run) -> None:
+def mark_complete(run: Run, *, implicit: bool) -> None:
     """Mark the hosts' upgrade as complete, so that later changes count as a new upgrade."""
-    ask(run, "complete", lambda host: '[ ! -f "$S/former/paths" ] || : >"$S/former/complete"\n')
+    mark = f'echo {IMPLICIT if implicit else "upgrade"} >"$S/former/complete"'
+    ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 
 
 def refuse_unfinalized(found: Former, due: Collection[str]) -> None:
-    """Raise RefusedError if the `due` hosts still keep the version before an earlier upgrade.
-
-    Hosts keep one former version. A first host that fails would return to that, not to the one that the others run.
-    """
-    if found.obstacles or any(name in due for name in found.complete):
+    """Raise RefusedError if an earlier `upgrade` is neither finalized nor rolled back."""
+    if found.blocks(due) and set(found.releases) - set(found.implicit):
         raise RefusedError(
             "the last upgrade is not finalized, so this one could not be undone; nothing was changed",
             fix="keep the last one: mesosctl upgrade --finalize"

@@ -1,0 +1,115 @@
+"""The upgrade that a `bootstrap` makes when this mesosctl, or the inventory, has another version than the hosts.
+
+It keeps a rollback and tries canaries first, as `upgrade` does. Unlike `upgrade` it refuses nothing: where a canary
+could not work, it says why and does without.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Host
+from mesosctl.model.distribution import MesosTarball
+from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import spare_voter
+from mesosctl.operations.upgrade import canary
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.report import Report, Status
+from mesosctl.tasks.mesos import configuration, security
+from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
+from mesosctl.tasks.status import HostStatus
+from mesosctl.tasks.zookeeper import tls
+from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
+
+RELEASES = {CURRENT: f"link {CURRENT}", MARATHON_RELEASE: f"link {MARATHON_RELEASE}", ZOOKEEPER: f"archive {ZOOKEEPER}"}
+"""The places of the releases that services run from, each with the resource that replaces it."""
+SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_http_frameworks")
+"""Flags of masters and agents that other hosts must agree with."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImplicitUpgrade:
+    before: Mapping[str, HostStatus]
+    canaries: Sequence[Host]
+    why_no_canary: str
+    finalizes_earlier: bool
+    """The hosts keep one previous version, so an earlier upgrade can no longer be rolled back."""
+
+
+def is_possible(context: Context) -> bool:
+    """Whether a host may get another release, judging by the survey alone. Only a dry run can tell for certain."""
+    facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
+    installed = {sha256 for each in facts.values() for path, sha256 in each.releases if path in RELEASES}
+    if not installed or context.source:  # only a run reads the runtime from an offline bundle
+        return bool(installed)
+    from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
+
+    try:
+        cluster = bundled.ensure(context.cluster, facts)
+    except MesosctlError:
+        return False  # the run reports this, after the safety checks, which may explain it
+    declared = {bundle.sha256 for bundle in cluster.bundles.values()}
+    declared |= {cluster.distribution.sha256} if isinstance(cluster.distribution, MesosTarball) else set()
+    declared |= {cluster.zookeeper.tarball.sha256} if cluster.zookeeper.tarball else set()
+    return not installed <= declared
+
+
+def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitUpgrade | None:
+    """None if the dry run of a bootstrap replaces no release."""
+    pending = {(name, result.resource) for name, result in dry_run.results() if result.status is Status.PENDING}
+    due = [
+        host
+        for host in context.limit.hosts
+        if host.name in context.facts
+        and any((host.name, RELEASES.get(path)) in pending for path, _ in context.facts[host.name].releases)
+    ]
+    if not due:
+        return None
+    before, _ = canary.statuses(context)
+    with context.run() as run:
+        former = upgrade.former(run)
+    why_not = _why_no_canary(context, pending) if use_canary else "--no-canary is given"
+    return ImplicitUpgrade(
+        before=before,
+        canaries=[] if why_not else upgrade.canaries(due, before),
+        why_no_canary=why_not,
+        finalizes_earlier=former.blocks([host.name for host in due]),
+    )
+
+
+def _why_no_canary(context: Context, pending: set[tuple[str, str]]) -> str:
+    """A canary has to work together with hosts that have not been changed yet."""
+    cluster = context.cluster
+    if context.limit.stages is not None:
+        return "--limit selects stages"
+    if upgrade.beyond_versions(cluster, context.facts):
+        return "the inventory also changes roles, members or directories"
+    if tls.phases(tls.as_found(cluster, context.facts), context.facts) or any(
+        _changes_shared(context, host, pending) for host in context.limit.hosts
+    ):
+        return "the inventory also changes addresses, ports, passwords or TLS, which all hosts must agree on"
+    try:
+        spare_voter(context)
+    except RefusedError:
+        return "a server cannot be reached, so the others cannot restart"
+    return ""
+
+
+def _changes_shared(context: Context, host: Host, pending: set[tuple[str, str]]) -> bool:
+    cluster = context.cluster
+    if host.name not in context.facts:
+        return False
+    directory, installed = configuration.configuration_directory(cluster), context.facts[host.name].mesos
+    if any((host.name, f"file {directory}/{name}") in pending for name in ("zk", "masters", *security.READ_BY)):
+        return True
+    return any(
+        program.flags.get(flag) != declared(cluster, host).get(flag)
+        for program, declared in (
+            (installed.master, configuration.master_flags),
+            (installed.agent, configuration.agent_flags),
+        )
+        if program
+        for flag in SHARED_FLAGS
+    )
