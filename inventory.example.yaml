@@ -233,8 +233,8 @@ zookeeper:
   # For instance: {snapCount: 50000}
   settings: {}
 
-# Source of Mesos: bundled with mesosctl, preinstalled, your build of Apache Mesos, or your packages.
-# (bundled, preinstalled, or a mapping with tarball or packages)
+# Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build or packages.
+# (bundled, preinstalled, clusterd, or a mapping with name or tarball or packages)
 # For instance: {tarball: mesos-1.11.0-el9.tar.gz, sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855}
 distribution: bundled
 

@@ -122,6 +122,7 @@ class FactsReader(PrintedValues):
             java=self.first("java"),
             docker=self.first("docker"),
             cgroup=self.first("cgroup"),
+            clusterd=bool(self.first("clusterd")),
             homes=dict(self.pairs("home")),
             groups=dict(self.pairs("group")),
             listeners=tuple(_listener(value) for value in self.all("listener"))

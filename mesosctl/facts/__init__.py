@@ -86,6 +86,8 @@ class Facts:
     docker: str = ""
     cgroup: str = ""
     """`v1`, `v2`, `hybrid` or ""."""
+    clusterd: bool = False
+    """The package of Clusterd is installed."""
     homes: Mapping[str, str] = field(default_factory=dict)
     """Home directories by user name."""
     groups: Mapping[str, str] = field(default_factory=dict)

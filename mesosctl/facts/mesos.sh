@@ -103,6 +103,12 @@ mesos_ours() {
 # mesos_links PATH FOLDER: whether PATH is a link into that folder.
 mesos_links() { [ -L "$1" ] && case $(readlink "$1") in "$2"/*) ;; *) false ;; esac; }
 
+# mesos_path PREFIX PROGRAM: sets _path to the program, which is in sbin or in bin.
+mesos_path() {
+	_path=$1/sbin/$2
+	if [ -f "$1/bin/$2" ] && { [ ! -e "$_path" ] || recorded "linked $_path"; }; then _path=$1/bin/$2; fi
+}
+
 # Running programs, if mesosctl has not written their services yet.
 # shellcheck disable=SC2086 # pairs of words
 set -- $mesos_ports
@@ -144,7 +150,8 @@ for _program in mesos-master mesos-agent; do
 	read*) ;;
 	*) tell mesos_unread "$_program $_file"; continue ;;
 	esac
-	mesos_kind "${_at:-$mesos_prefix}/sbin/$_program"
+	mesos_path "${_at:-$mesos_prefix}" $_program
+	mesos_kind "$_path"
 	tell mesos_program "$_program $_kind"
 	printf '%s\n' "$_flags" | sed -E -n "s/^(MESOS_($mesos_flags)|LIBPROCESS_SSL_(ENABLED|SUPPORT_DOWNGRADE))=/$n mesos_flag $_program &/Ip"
 	mesos_value "$_flags" MESOS_work_dir MESOS_WORK_DIR
@@ -189,7 +196,7 @@ for _program in mesos-master mesos-agent; do
 done
 # Links into a release of mesosctl's own runtime are removed when another distribution is declared.
 for _program in mesos-master mesos-agent; do
-	_path=$mesos_prefix/sbin/$_program
+	mesos_path "$mesos_prefix" $_program
 	if ! mesos_links "$_path" /opt/mesos/current; then
 		mesos_kind "$_path"
 		note mesos_present "$_program $_kind"

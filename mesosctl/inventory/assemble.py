@@ -11,6 +11,7 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import NOTHING, Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
+from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.settings.problem import Severity
@@ -43,6 +44,8 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     secure = values.get("secure", False)
     if secure and reader.given(("mesos", "authentication")) and not reader.given(_OPERATORS):
         values["mesos"] = _with_operators(values["mesos"], "all")
+    if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
+        values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = Cluster(
         name=name,

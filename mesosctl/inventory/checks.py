@@ -10,7 +10,8 @@ import ipaddress
 
 from mesosctl.inventory import ports
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.settings.flag_values import ISOLATORS, marathon_flags
+from mesosctl.model.distribution import Clusterd
+from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags
 from mesosctl.settings.problem import Severity, nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
 
@@ -38,6 +39,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _zookeeper_credentials(cluster, reader)
     _paths(cluster, reader)
     _flags(cluster, reader)
+    _clusterd(cluster, reader)
     _marathon_flags(cluster, reader)
     _isolation(cluster, reader)
     _volume_retention(cluster, reader)
@@ -267,6 +269,23 @@ def _flags(cluster: Cluster, reader: SettingsReader) -> None:
             if flag in flags:
                 message = f"every {program} would have the same `{flag}`"
                 reader.complain(("mesos", program, "flags", flag), message, involved=_roles(cluster.hosts))
+
+
+def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
+    source = cluster.distribution
+    if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
+        message = f"Clusterd's packages install to {source.PREFIX}"
+        reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
+    if source != "bundled":
+        return  # a tarball, a package of any name and a preinstalled Mesos may be Clusterd
+    for program, flags in (("master", cluster.mesos.master.flags), ("agent", cluster.mesos.agent.flags)):
+        for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
+            reader.complain(
+                ("mesos", program, "flags", flag),
+                f"only Clusterd has the flag `{flag}`",
+                involved=(("distribution",),),
+                expected="no such flag, or `distribution: clusterd`",
+            )
 
 
 def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:

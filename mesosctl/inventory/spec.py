@@ -315,6 +315,24 @@ MESOS_TARBALL = Section(
     Key("sha256", form.SHA256, "Checksum of the tarball.", example=EMPTY_SHA256),
 )
 
+CLUSTERD = Section(
+    distribution.Clusterd,
+    "Clusterd, the maintained fork of Apache Mesos, from its maker's packages.",
+    Key("name", Choice({"clusterd": "clusterd"}), "The distribution.", default=REQUIRED, example="clusterd"),
+    Key(
+        "mirror",
+        Either("none", None, form.HTTP_URL),
+        "The maker's server, or a copy with its folders Debian, Ubuntu and CentOS. none: the hosts have a source.",
+    ),
+    Key("gpg_key", form.HTTP_URL, "Address of the signing key."),
+    Key(
+        "packages",
+        ListOf(form.PACKAGE, example="aventer-mesos"),
+        "The package with a version; without one the newest.",
+        example="[aventer-mesos=1.11.0-0.9.0.debian12]",
+    ),
+)
+
 MESOS_PACKAGES = Section(
     distribution.MesosPackages,
     "OS packages of Apache Mesos.",
@@ -338,6 +356,7 @@ MESOS_PACKAGES = Section(
     ),
 )
 
+NAMED_DISTRIBUTIONS = {"bundled": "bundled", "preinstalled": "preinstalled", "clusterd": distribution.Clusterd()}
 
 OWN = {model.Role.MONITORING: MONITORING}
 """The sections that components declare themselves, named like their role. Their values are in `Cluster.own`."""
@@ -386,8 +405,8 @@ INVENTORY = Section(
     Key("zookeeper", ZOOKEEPER, ZOOKEEPER.doc, common=True),
     Key(
         "distribution",
-        Variants(Choice({word: word for word in ("bundled", "preinstalled")}), MESOS_TARBALL, MESOS_PACKAGES),
-        "Source of Mesos: bundled with mesosctl, preinstalled, your build of Apache Mesos, or your packages.",
+        Variants(Choice(NAMED_DISTRIBUTIONS), CLUSTERD, MESOS_TARBALL, MESOS_PACKAGES),
+        "Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build or packages.",
         example="{tarball: mesos-1.11.0-el9.tar.gz, sha256: " + EMPTY_SHA256 + "}",
         common=True,
     ),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 from pathlib import Path
+from typing import ClassVar
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,6 +51,29 @@ class MesosPackages:
     own repositories."""
     gpg_key: str | None = None
     """Address of the key that signs the repository or its packages; None: a key that the hosts trust already."""
+
+    @property
+    def is_clusterd(self) -> bool:
+        return any(name.startswith(Clusterd.PACKAGE) for name in self.packages)
+
+
+@dataclass(frozen=True, slots=True)
+class Clusterd(MesosPackages):
+    """The packages of Clusterd. `mesosctl.tasks.mesos.clusterd` derives the repository of each system."""
+
+    PACKAGE: ClassVar[str] = "aventer-mesos"
+    PREFIX: ClassVar[str] = "/usr"
+
+    packages: tuple[str, ...] = ()
+    """Empty: the maker's package for the system."""
+    gpg_key: str | None = "https://www.aventer.biz/assets/support_aventer.asc"
+    name: str = "clusterd"
+    mirror: str | None = "https://rpm.aventer.biz"
+    """The maker's server or a copy of it; None: the hosts already have a source."""
+
+    @property
+    def is_clusterd(self) -> bool:
+        return True
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

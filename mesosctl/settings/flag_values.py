@@ -80,10 +80,14 @@ ISOLATORS = frozenset(
 """Isolators that `isolation` can name without a module."""
 
 
+CLUSTERD_FLAGS = {"cleanup_log_files": "integer", "http_cors_allowed_origins": ""}
+"""The flags that Clusterd adds to both programs, with the kinds of their values."""
+
+
 @cache
 def catalogue(program: str) -> Mapping[str, str]:
     """The flags of `master` or `agent`, each with the kind of its value, "" for free text."""
-    return _read_catalogue(f"mesos-{program}")
+    return {**_read_catalogue(f"mesos-{program}"), **CLUSTERD_FLAGS}
 
 
 @cache

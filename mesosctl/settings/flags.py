@@ -3,7 +3,7 @@
 Mesos ignores an unknown `MESOS_*` variable silently, so a typing slip must be found here. The catalogues
 `mesos-master-flags.txt` and `mesos-agent-flags.txt` hold all flags of Apache Mesos from 1.11 to its main branch, also
 those of builds with options, and `jsonp`, which only the bundled programs have; `mesosctl.settings.flag_values` says
-what values they take.
+what values they take, and adds those of Clusterd.
 """
 
 from __future__ import annotations

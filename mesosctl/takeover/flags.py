@@ -41,8 +41,8 @@ FOLDERS = {
 PREFIX = {"mesos-master": "MESOS_", "mesos-agent": "MESOS_", "marathon": "MARATHON_"}
 NO_FLAGS = {"native_library", "native_java_library", "home", "app_jar", "args", "log_level", "jar"}
 """Variables with the prefix that are not flags."""
-MESOSPHERE = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster"}
-"""Variables of /etc/default that Mesosphere's start script turns into flags."""
+MESOSPHERE = {"LOGS": "log_dir", "PORT": "port", "IP": "ip", "CLUSTER": "cluster", "ISOLATION": "isolation"}
+"""Variables of /etc/default that the start scripts of Mesosphere and Clusterd turn into flags."""
 SHORT = {"ip": "LIBPROCESS_IP", "port": "LIBPROCESS_PORT"}
 
 

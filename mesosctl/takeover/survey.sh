@@ -79,7 +79,7 @@ fi
 
 for _path in "$root"/etc/systemd/system/*.wants/*.service; do tell enabled "${_path##*/}"; done
 for _prefix in /usr/local /usr /opt/mesos; do
-	[ ! -e "$root$_prefix/sbin/mesos-master" ] || tell prefix "$_prefix"
+	if [ -e "$root$_prefix/sbin/mesos-master" ] || [ -e "$root$_prefix/bin/mesos-master" ]; then tell prefix "$_prefix"; fi
 done
 for _home in /usr/local/marathon /opt/marathon /usr/share/marathon; do
 	[ ! -e "$root$_home/bin/start" ] || tell marathon "$_home"
@@ -88,7 +88,8 @@ for _conf in /usr/local/etc/mesos /etc/mesos; do
 	send "$_conf/masters" "$_conf/slaves" "$_conf/agents" "$_conf/zk" "$_conf/mesos-master-env.sh" "$_conf/mesos-agent-env.sh" "$_conf/mesos-slave-env.sh"
 done
 send "$root"/etc/mesos-master/* "$root"/etc/mesos-agent/* "$root"/etc/mesos-slave/* \
-	"$root"/etc/mesos-slave/attributes/* "$root"/etc/mesos-slave/resources/* "$root"/etc/marathon/conf/* \
+	"$root"/etc/mesos-slave/attributes/* "$root"/etc/mesos-slave/resources/* \
+	"$root"/etc/mesos-agent/attributes/* "$root"/etc/mesos-agent/resources/* "$root"/etc/marathon/conf/* \
 	/etc/default/mesos /etc/default/mesos-master /etc/default/mesos-agent /etc/default/mesos-slave /etc/default/marathon \
 	/etc/hosts /etc/selinux/config /etc/docker/daemon.json
 send_if '^[^#;]*proxy' "$root"/etc/profile.d/*.sh "$root"/etc/environment "$root"/etc/wgetrc "$root"/root/.wgetrc "$root"/etc/systemd/system/docker.service.d/*.conf \

@@ -26,7 +26,7 @@ from mesosctl.runtime.flags.kinds import (
     parse_size,
 )
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.settings.flag_values import ISOLATORS, KINDS, catalogue
+from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, KINDS, catalogue
 from mesosctl.settings.flags import AGENT_FLAG, MASTER_FLAG
 
 RECORDED = Path(__file__).parent.parent / "golden" / "mesos" / "endpoints"
@@ -170,7 +170,7 @@ def test_wrong_sizes(text: str) -> None:
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_names_are_those_of_mesos(flags: type[Flags], program: str) -> None:
     own = {"browser_hosts", *(["zk_logins"] if program == "master" else ["volume_retention"])}
-    assert {*flags.declarations(), *flags.ACCEPTED} == {*catalogue(program), *own}
+    assert {*flags.declarations(), *flags.ACCEPTED, *CLUSTERD_FLAGS} == {*catalogue(program), *own}
     assert not set(flags.declarations()) & set(flags.ACCEPTED)
 
 
@@ -190,7 +190,7 @@ WORDS = {
 def test_the_inventory_knows_what_values_are_refused(flags: type[Flags], program: str) -> None:
     given = REQUIRED if program == "agent" else []
     for name, kind in catalogue(program).items():
-        if name in flags.ACCEPTED or name in ("help", "version"):
+        if name in flags.ACCEPTED or name in ("help", "version", *CLUSTERD_FLAGS):
             continue
         good, bad = WORDS.get(kind, ("", ""))
         if good:
@@ -206,7 +206,7 @@ def test_the_inventory_knows_what_values_are_refused(flags: type[Flags], program
 def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> None:
     defaults = {**flags.ACCEPTED, **{name: flag.default for name, flag in flags.declarations().items()}}
     for name, kind in catalogue(program).items():
-        default = defaults[name]
+        default = None if name in CLUSTERD_FLAGS else defaults[name]
         if default is not None and kind in KINDS:
             assert KINDS[kind].parse(default) == default, name
         elif default is not None and kind:

@@ -28,11 +28,17 @@ EXAMPLE = Path(__file__).parents[2] / "inventory.example.yaml"
 
 NOT_DECLARED = {
     "Cluster": {"own", "path", "state_dir", "keys", "bundles", "derived", "vault"},
+    "Clusterd": {"repository"},
     "Host": {"name", "certificate", "key"},
     "Zookeeper": {"other_logins", "tls_phase"},
 }
 """Fields of the model that do not come from a key of the same name."""
-OTHER_DEFAULTS = {("Mesos", "quorum"): "auto", ("Mesos", "cluster"): None, ("Host", "ssh"): None}
+OTHER_DEFAULTS = {
+    ("Mesos", "quorum"): "auto",
+    ("Mesos", "cluster"): None,
+    ("Host", "ssh"): None,
+    ("Clusterd", "name"): REQUIRED,
+}
 """Keys whose default the loader replaces."""
 OUTSIDE_THE_MODEL = {("Cluster", "ssh"), *(("Cluster", role) for role in OWN)}
 """Keys that are merged into the hosts, and sections of components."""
@@ -61,7 +67,7 @@ def test_every_section_of_the_model_has_a_spec() -> None:
         for name, item in vars(model).items()
         if dataclasses.is_dataclass(item) and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault"}
     }
-    assert set(ALL) == declared | {section.model.__name__ for section in OWN.values()}
+    assert set(ALL) == declared | {"Clusterd"} | {section.model.__name__ for section in OWN.values()}
 
 
 @pytest.mark.parametrize("name", sorted(ALL))

@@ -19,7 +19,7 @@ from mesosctl.resources.types import Archive, Command, File, FileReverted, Link,
 from mesosctl.tasks import java, safety_checks
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import package as mesos_package
-from mesosctl.tasks.mesos import start_scripts
+from mesosctl.tasks.mesos import sbin, start_scripts
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.python import platform_of
 
@@ -162,6 +162,18 @@ def test_a_program_that_is_there_already_stops_it(place: Prefix) -> None:
     assert (place.prefix / "sbin" / "mesos-master").read_text() == "the operator's own"
 
 
+def test_programs_in_bin_get_links_in_sbin_and_only_those_are_removed(place: Prefix) -> None:
+    (place.prefix / "bin").mkdir()
+    for name in ("mesos-master", "mesos-agent"):
+        (place.prefix / "bin" / name).write_text(name)
+    (place.prefix / "sbin/mesos-master").symlink_to("../bin/mesos-master")
+    linked, removal = sbin.linked(str(place.prefix)), sbin.all_links(str(place.prefix))
+    assert [place.statuses([linked], APPLY) for _ in range(2)] == [["changed"], ["ok"]]
+    assert (place.prefix / "sbin/mesos-agent").read_text() == "mesos-agent"
+    assert [place.statuses([removal], Mode(write=True, revert=True)) for _ in range(2)] == [["changed"], ["ok"]]
+    assert place.links() == {"sbin/mesos-master"}
+
+
 def test_apaches_start_scripts_are_replaced_and_return(place: Prefix) -> None:
     """They would leave it to systemd to start again what they have stopped."""
     own = place.prefix / "sbin/mesos-stop-cluster.sh"
@@ -169,6 +181,7 @@ def test_apaches_start_scripts_are_replaced_and_return(place: Prefix) -> None:
     place.release("one", "sbin/mesos-master", "sbin/mesos-daemon.sh", "sbin/mesos-stop-cluster.sh")
     tarball = MesosTarball("/srv/mesos.tar.gz", "b" * 64)
     found = [item for item in place.links_of(replace(CLUSTER, distribution=tarball)) if "libraries" not in item.id]
+    found.remove(sbin.linked(str(place.prefix)))
     assert set(place.statuses(found, APPLY)) == {"changed"}
     assert set(place.statuses(found, APPLY)) == {"ok"}
     assert place.links() == {"sbin/mesos-master"}

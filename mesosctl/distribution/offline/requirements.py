@@ -16,6 +16,7 @@ from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.docker import repository as docker
+from mesosctl.tasks.mesos import clusterd
 
 RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
 """Release 8 would need the metadata of modules, and release 10 a package for the kernel of each host."""
@@ -106,6 +107,8 @@ def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepositor
     facts, mesos, found = fresh(system), cluster.distribution, []
     if cluster.with_role(Role.AGENT) and docker.source(cluster, facts) == "docker":
         found.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
+    if isinstance(mesos, MesosPackages):
+        mesos = clusterd.packages_for(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
         found.append(SignedRepository("distribution", mesos.repository, mesos.gpg_key))
     return found

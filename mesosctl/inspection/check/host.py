@@ -11,7 +11,7 @@ from mesosctl.model import Role, SelinuxMode
 from mesosctl.tasks import components, java
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import repository as docker_repository
-from mesosctl.tasks.mesos import interpreter
+from mesosctl.tasks.mesos import clusterd, interpreter
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
 
 SYSTEM_MB = 256
@@ -143,13 +143,21 @@ def _cgroups(view: HostView) -> CheckResult:
     found, agent = view.facts.cgroup, view.cluster.mesos.agent
     apache = view.host.has(Role.AGENT) and view.cluster.distribution != "bundled"
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
-    if found == "v2" and apache and not without_cgroups:
+    is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)
+    if is_clusterd and found in ("v1", "hybrid"):
+        return view.warning(
+            "cgroups",
+            f"the control groups are {found}, and Clusterd requires cgroup v2 since its release 0.6.0",
+            "boot with the kernel argument systemd.unified_cgroup_hierarchy=1, unless your release supports cgroup v1",
+        )
+    if found == "v2" and apache and not is_clusterd and not without_cgroups:
         return view.error(
             "cgroups",
             "there is only cgroup v2, and with these settings the agent of Apache Mesos needs cgroup v1 to start",
             "boot with the kernel argument systemd.unified_cgroup_hierarchy=0 (systemd 256 and newer also want "
             "SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1, and systemd 258 has no cgroup v1). Or do without Docker apps: "
-            "set mesos.agent.containerizers to [mesos] and the agent's flag systemd_enable_support to false",
+            "set mesos.agent.containerizers to [mesos] and the agent's flag systemd_enable_support to false. Clusterd "
+            "runs Docker apps on cgroup v2: distribution: clusterd",
         )
     if found or not view.host.has(Role.AGENT):
         return view.ok("cgroups", found or "not needed")

@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import MesosTarball
+from mesosctl.model.distribution import Clusterd, MesosTarball
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.tasks.common import endpoint, is_address, zookeeper_logins, zookeeper_url
@@ -172,6 +172,8 @@ def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         flags["ip"] = host.address
     if isinstance(cluster.distribution, MesosTarball):
         flags["launcher_dir"] = f"{mesos.prefix}/libexec/mesos"
+    if isinstance(cluster.distribution, Clusterd):
+        flags["systemd_enable_support"] = "false"  # as its maker runs it; the unit's KillMode keeps the executors
     if cluster.distribution == "bundled" and cluster.volume_retention:
         flags["volume_retention"] = cluster.volume_retention
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))

@@ -13,7 +13,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Folders
-from mesosctl.tasks.mesos import configuration, package, releases, service, start_scripts
+from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
 from mesosctl.text import plural
 
@@ -165,7 +165,7 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
         before = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
         found += configuration.resources(before, replace(host, roles=frozenset()), facts)
-        found += [package.all_links(package.MESOS, prefix), *start_scripts.undone(prefix)]
+        found += [package.all_links(package.MESOS, prefix), sbin.all_links(prefix), *start_scripts.undone(prefix)]
     return found
 
 

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball
+from mesosctl.model.distribution import Bundle, Clusterd, MesosPackages, MesosTarball
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
 from mesosctl.tasks.apt_key import signing_key
-from mesosctl.tasks.mesos import start_scripts
+from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
 from mesosctl.tasks.mesos.configuration import programs_of
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
@@ -138,6 +138,9 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         libraries = LIBRARIES.get(facts.package_manager)
         if libraries and runtime_of(cluster, source) == APACHE:
             found.append(Packages(names=libraries, manager=facts.package_manager, proxy=environment(cluster)))
+    elif isinstance(source, Clusterd) and facts.package_manager:
+        names = (*LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
+        found.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
     if (cluster.secure or cluster.mesos.tls) and facts.package_manager:  # hosts query their own programs
         found.append(Packages(names=("openssl",), manager=facts.package_manager, proxy=environment(cluster)))
     found += _packages(cluster, source, host, facts) if isinstance(source, MesosPackages) else _no_packages(facts)
@@ -160,7 +163,7 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     prefix = cluster.mesos.prefix
     programs = _links(MESOS, prefix, released=released, some=released, apache=apache)
     if apache:
-        found: list[Resource] = [programs, _libraries(prefix), *start_scripts.installed(prefix)]
+        found: list[Resource] = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
     else:
         found = [*start_scripts.undone(prefix), programs]  # those for Apache's programs would be in the way
     if source != "bundled" and runs_bundled(cluster, host, facts):
@@ -238,6 +241,7 @@ def _name(part: ReleasePart, folder: str) -> str:
 def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts) -> list[Resource]:
     if not facts.package_manager:
         return []
+    source = clusterd.packages_for(source, facts)
     packages = Packages(
         names=source.packages,
         manager=facts.package_manager,

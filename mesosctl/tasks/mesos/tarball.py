@@ -24,7 +24,7 @@ def _read(path: Path, changed: float) -> str:
     try:
         with tarfile.open(path) as archive:
             for member in archive:
-                if member.name.endswith("/sbin/mesos-master") and member.isfile():
+                if member.name.endswith(("/sbin/mesos-master", "/bin/mesos-master")) and member.isfile():
                     program = archive.extractfile(member)
                     return BUNDLED if program and b"mesosctl.runtime" in program.read(400) else APACHE
     except (tarfile.TarError, OSError, EOFError):

@@ -10,7 +10,8 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
-from mesosctl.tasks.mesos.python import runs_bundled
+from mesosctl.tasks.mesos import clusterd
+from mesosctl.tasks.mesos.python import runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE
 from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks import runtime
@@ -22,6 +23,8 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         its = facts.get(host.name)
         if not its:
             continue
+        if runs_mesos(host):
+            yield from clusterd.refusals(cluster, host, its)
         for program, found in (("mesos-master", its.mesos.master), ("mesos-agent", its.mesos.agent)):
             if found and found.started and found.runtime:
                 now = runtime.declared(cluster, its, program, found.runtime)

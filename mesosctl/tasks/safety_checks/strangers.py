@@ -34,7 +34,7 @@ def _without_program(cluster: Cluster, role: Role, where: str) -> Refusal:
     if role is Role.MARATHON:
         path, key = f"{cluster.marathon.home}/bin/start", "marathon.home"
     else:
-        path, key = f"{cluster.mesos.prefix}/sbin/{SERVICES[role]}", "mesos.prefix"
+        path, key = f"{cluster.mesos.prefix}/sbin/{SERVICES[role]} (nor in bin)", "mesos.prefix"
     return Refusal(
         "mesos-program",
         where,

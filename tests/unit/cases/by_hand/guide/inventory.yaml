@@ -53,7 +53,7 @@ zookeeper:
   autopurge:
     interval: 0
 
-# Source of Mesos: bundled with mesosctl, preinstalled, your build of Apache Mesos, or your packages.
+# Source of Mesos: bundled with mesosctl, clusterd, preinstalled, or your own build or packages.
 distribution: preinstalled
 
 # Masters and agents.

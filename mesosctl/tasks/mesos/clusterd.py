@@ -1,0 +1,59 @@
+"""Clusterd, the maintained fork of Apache Mesos: its maker's packages for each system, and how it is recognized."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.model.distribution import Clusterd, MesosPackages
+from mesosctl.tasks.refusal import Refusal
+
+SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
+"""The releases with apt for which Clusterd's build declares dependencies."""
+_WITHOUT_NSS = ("debian", "13"), ("ubuntu", "24.04"), ("ubuntu", "26.04")
+"""Releases that no longer have curl's library for NSS."""
+
+
+def packages_for(source: MesosPackages, facts: Facts) -> MesosPackages:
+    """The packages and the repository of a distribution on one system."""
+    if not isinstance(source, Clusterd):
+        return source
+    if facts.package_manager == "apt":
+        codename = facts.os_codename
+        folder = f"Ubuntu/{codename}" if facts.os_id == "ubuntu" else "Debian/"
+        name, path = Clusterd.PACKAGE, f"{folder} {codename} main"
+    else:
+        # Not $releasever, which has the minor release on hosts that are pinned to one.
+        name, path = "mesos", f"CentOS/{facts.os_version.partition('.')[0]}/$basearch/"
+    return MesosPackages(source.packages or (name,), source.mirror and f"{source.mirror}/{path}", source.gpg_key)
+
+
+def libraries(facts: Facts) -> tuple[str, ...]:
+    """Packages that Clusterd's own do not depend on, beyond those that every build of Mesos needs."""
+    if facts.package_manager != "apt":
+        return ("apr-util",)
+    curl = () if (facts.os_id, facts.os_version) in _WITHOUT_NSS else ("libcurl3-nss",)
+    return ("libevent-dev", "libunwind8", *curl)  # the names of libevent's libraries differ by release
+
+
+def runs_on(cluster: Cluster, facts: Facts) -> bool:
+    """Whether a host's Mesos is or will be Clusterd. Only the package tells: the programs say Mesos 1.11.0."""
+    source = cluster.distribution
+    return source.is_clusterd if isinstance(source, MesosPackages) else source == "preinstalled" and facts.clusterd
+
+
+def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+    """A source of apt that does not exist would break every `apt-get update` on the host."""
+    source = cluster.distribution
+    if not isinstance(source, Clusterd) or source.mirror != Clusterd().mirror or facts.package_manager != "apt":
+        return
+    if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not facts.mesos.present.get("mesos-master"):
+        known = " and ".join(f"{name.title()} {', '.join(releases)}" for name, releases in SYSTEMS.items())
+        yield Refusal(
+            "clusterd-system",
+            host.name,
+            f"no packages of Clusterd are known for {facts.os_id} {facts.os_version}, only for {known}",
+            "use one of these systems, or set distribution.mirror to a repository with your own build",
+            may_be_accepted=True,
+        )

@@ -1,0 +1,98 @@
+"""Clusterd as a distribution: its inventory, its repository for each system, and the advice on control groups."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.distribution.offline import requirements
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts, assumed
+from mesosctl.inspection.check import CheckSeverity, findings
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster
+from mesosctl.resources.types import File, Packages
+from mesosctl.tasks import safety_checks
+from mesosctl.tasks.mesos import configuration, package
+
+DEBIAN = assumed("debian")
+UBUNTU = replace(DEBIAN, os_id="ubuntu", os_version="24.04", os_codename="noble")
+TRIXIE = replace(DEBIAN, os_version="13", os_codename="trixie")
+MIRRORED = "distribution: {name: clusterd, mirror: https://mirror.example.com/a/}"
+FLAG = "mesos: {agent: {flags: {cleanup_log_files: 7}}}"
+
+
+def loaded(folder: Path, *lines: str) -> Cluster:
+    path = folder / "inventory.yaml"
+    path.write_text("\n".join(["name: test", "hosts: {h: {address: 192.0.2.1, roles: [master, agent]}}", *lines]))
+    return load_inventory(path)
+
+
+@pytest.mark.parametrize(
+    ("facts", "source", "name"),
+    [
+        (DEBIAN, "https://mirror.example.com/a/Debian/ bookworm main", "aventer-mesos"),
+        (UBUNTU, "https://mirror.example.com/a/Ubuntu/noble noble main", "aventer-mesos"),
+        (replace(assumed("redhat"), os_version="9.4"), "https://mirror.example.com/a/CentOS/9/$basearch/", "mesos"),
+    ],
+)
+def test_each_system_gets_its_own_repository(tmp_path: Path, facts: Facts, source: str, name: str) -> None:
+    cluster = loaded(tmp_path, MIRRORED)
+    resources = package.resources(cluster, cluster.hosts[0], facts)
+    assert any(f"{source}\n" in item.content for item in resources if isinstance(item, File))
+    assert [item.names for item in resources if isinstance(item, Packages) and item.notify] == [(name,)]
+
+
+def test_a_bundle_takes_the_repository_of_its_system(tmp_path: Path) -> None:
+    repositories = requirements.repositories(loaded(tmp_path, MIRRORED), requirements.named("ubuntu:24.04", "x86_64"))
+    assert [each.address for each in repositories] == ["https://mirror.example.com/a/Ubuntu/noble noble main"]
+
+
+def test_hosts_with_a_source_get_no_second_one(tmp_path: Path) -> None:
+    cluster = loaded(tmp_path, "distribution: {name: clusterd, mirror: none}")
+    written = [item.path for item in package.resources(cluster, cluster.hosts[0], DEBIAN) if isinstance(item, File)]
+    assert package.SOURCES not in written
+
+
+def test_the_name_alone_sets_prefix_and_flags(tmp_path: Path) -> None:
+    cluster = loaded(tmp_path, "distribution: clusterd", FLAG)
+    flags = configuration.agent_flags(cluster, cluster.hosts[0])
+    assert (cluster.mesos.prefix, flags["systemd_enable_support"], flags["cleanup_log_files"]) == ("/usr", "false", "7")
+
+
+@pytest.mark.parametrize(
+    ("lines", "message"),
+    [([FLAG], "only Clusterd has the flag"), (["distribution: clusterd", "mesos: {prefix: /opt}"], "install to /usr")],
+)
+def test_what_would_be_ignored_is_rejected(tmp_path: Path, lines: list[str], message: str) -> None:
+    with pytest.raises(MesosctlError, match=message):
+        loaded(tmp_path, *lines)
+
+
+def test_a_system_without_packages_needs_a_mirror(tmp_path: Path) -> None:
+    def refused(line: str, facts: Facts) -> list[str]:
+        return [refusal.id for refusal in safety_checks.refusals(loaded(tmp_path, line), {"h": facts})]
+
+    assert refused("distribution: clusterd", TRIXIE) == ["clusterd-system"]
+    assert refused("distribution: clusterd", UBUNTU) == refused(MIRRORED, TRIXIE) == []
+
+
+@pytest.mark.parametrize(
+    ("distribution", "installed", "cgroup", "severity"),
+    [
+        ("clusterd", False, "v2", CheckSeverity.OK),
+        ("clusterd", False, "v1", CheckSeverity.WARNING),
+        ("{packages: [aventer-mesos]}", False, "v2", CheckSeverity.OK),
+        ("preinstalled", True, "v2", CheckSeverity.OK),
+        ("preinstalled", False, "v2", CheckSeverity.ERROR),
+        ("{packages: [mesos]}", False, "v1", CheckSeverity.OK),
+    ],
+)
+def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
+    tmp_path: Path, distribution: str, installed: bool, cgroup: str, severity: CheckSeverity
+) -> None:
+    facts = {"h": replace(DEBIAN, clusterd=installed, cgroup=cgroup)}
+    results = findings(loaded(tmp_path, f"distribution: {distribution}"), facts, {})
+    assert [result.severity for result in results if result.check == "cgroups"] == [severity]
