@@ -12,6 +12,7 @@ import pytest
 
 from mesosctl.engine.gather import gather
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.network import NetworkFacts
 from mesosctl.lab import Lab
 from mesosctl.model import (
     Authentication,
@@ -104,7 +105,7 @@ def facts(lab: Lab, made: Cluster) -> Facts:
         for text in done.stdout.decode().splitlines():
             line(text)
 
-    return gather(made, HOST, execute)
+    return replace(gather(made, HOST, execute), network=NetworkFacts())  # the addresses here are made up
 
 
 def refused(lab: Lab, made: Cluster) -> dict[str, str]:

@@ -11,6 +11,7 @@ import pytest
 
 from mesosctl.engine.gather import gather
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.network import NetworkFacts
 from mesosctl.lab import Lab
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.model.distribution import Tarball
@@ -106,7 +107,7 @@ def facts(lab: Lab, made: Cluster) -> Facts:
         for text in done.stdout.decode().splitlines():
             line(text)
 
-    return gather(made, made.hosts[0], execute)
+    return replace(gather(made, made.hosts[0], execute), network=NetworkFacts())  # the addresses here are made up
 
 
 def refused(made: Cluster, its: Facts) -> list[str]:
