@@ -149,7 +149,7 @@ class Chapters:
 
     def _facts(self, names: Sequence[str]) -> Facts:
         """The host's facts, with the packages that an installation would remove."""
-        facts = gather(self._cluster, self._host, self._execute)
+        facts = gather(self._cluster, self._host, self._execute, occupants=True)
         software = [tasks.chapter(name) for name in names if name in removals.SOFTWARE.tasks]
         wanted = [item for chapter in software for item in chapter.resources(self._cluster, self._host, facts)]
         return replace(facts, packages=removals.foresee(self._host, wanted, self._execute))

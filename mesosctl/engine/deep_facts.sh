@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2016,SC2154
-# The part of the preflight check that looks at more than files: the room for data, what holds the ports, who keeps the
+# The part of the preflight check that looks at more than files: the room for data, who keeps the
 # clock, how the other hosts are reached by name and port, and whether the package sources can be fetched from. It follows
 # facts/host.sh and room.sh.
 # The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
@@ -65,16 +65,6 @@ sources() {
 	fi | awk -F/ '!seen[$3]++'
 }
 
-if command -v ss >/dev/null; then
-	for _pid in $(ss -Hltnp | sed -n 's/.*,pid=\([0-9]*\),.*/\1/p' | sort -u); do
-		case $(tr '\0' ' ' 2>/dev/null <"/proc/$_pid/cmdline") in
-		*org.apache.zookeeper.server*) tell program "$_pid zookeeper" ;;
-		*mesosphere.marathon* | *mesosctl.runtime.marathon*) tell program "$_pid marathon" ;;
-		*mesos-master*) tell program "$_pid mesos-master" ;;
-		*mesos-agent* | *mesos-slave*) tell program "$_pid mesos-agent" ;;
-		esac
-	done
-fi
 if [ "$docker" = 1 ]; then
 	_data=$(timeout 5 docker info --format '{{.DockerRootDir}}' 2>/dev/null)
 	data_folders="$data_folders

@@ -17,11 +17,12 @@ from mesosctl import facts
 from mesosctl.engine import deep_facts
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
-from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, ssh, zookeeper
+from mesosctl.engine.occupants import with_occupants
+from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, ownership, ssh, zookeeper
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
-from mesosctl.tasks import certificate_expiry
+from mesosctl.tasks import certificate_expiry, ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
@@ -31,12 +32,21 @@ TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeep
 """Each is a module and a program of the package `facts`."""
 
 
-def gather(cluster: Cluster, host: Host, execute: Execute, *, lock: Lock | None = None, deep: bool = False) -> Facts:
+def gather(
+    cluster: Cluster,
+    host: Host,
+    execute: Execute,
+    *,
+    lock: Lock | None = None,
+    deep: bool = False,
+    occupants: bool = False,
+) -> Facts:
     """The facts of a host.
 
     With a `lock` the host's lock is taken first, because a run that changes the host follows. `deep` adds what only the
-    preflight check needs (memory, disk, open ports, versions, and the results of `deep_facts`). Raises TransportError
-    if the host is locked, or if its answer is incomplete.
+    preflight check needs (memory, disk, open ports, versions, and the results of `deep_facts`). `occupants`, which
+    `deep` includes, adds what the safety checks need to know about the places that `bootstrap` would take. Raises
+    TransportError if the host is locked, or if its answer is incomplete.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce)
@@ -45,7 +55,7 @@ def gather(cluster: Cluster, host: Host, execute: Execute, *, lock: Lock | None 
         raise why_not_locked(host.name, reader.locked, reader.first("cause"))
     if not reader.complete:
         raise lost(host.name)
-    return reader.facts()
+    return with_occupants(cluster, host, reader.facts(), execute) if deep or occupants else reader.facts()
 
 
 def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool) -> str:
@@ -56,6 +66,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         "users": " ".join(users),
         "marathon": cluster.marathon.home,
         "components": "|".join(component.service for component in COMPONENTS),
+        "ports": " ".join(f"{port.number}:{port.program}" for port in ports.listening(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
     }
@@ -71,7 +82,9 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 @functools.cache
 def _script() -> str:
     folder = importlib.resources.files(facts)
-    return without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", *TOPICS)))
+    return without_comments(
+        "".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", *TOPICS))
+    )
 
 
 class FactsReader(PrintedValues):
@@ -127,7 +140,6 @@ class FactsReader(PrintedValues):
             groups=dict(self.pairs("group")),
             listeners=tuple(_listener(value) for value in self.all("listener"))
             + tuple(_socket(value) for value in self.all("socket")),
-            programs={int(pid): program for pid, program in self.pairs("program")},
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
             port_probes=dict(_knock(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
@@ -150,6 +162,7 @@ class FactsReader(PrintedValues):
             offline=bool(self.first("offline")),
             docker_engine=docker.read(self),
             network=network.read(self),
+            ownership=ownership.read(self),
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
+from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.expiry import Expiry
@@ -93,9 +94,6 @@ class Facts:
     groups: Mapping[str, str] = field(default_factory=dict)
     """Login group by user name; one that is missing is called as the user."""
     listeners: tuple[ListeningPort, ...] = ()
-    programs: Mapping[int, str] = field(default_factory=dict)
-    """The service behind a process id, if its command line says more than its name: zookeeper, marathon, mesos-master,
-    mesos-agent."""
     names: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """Addresses of the cluster's names as this host resolves them, none if it cannot."""
     port_probes: Mapping[tuple[str, int], str] = field(default_factory=dict)
@@ -134,6 +132,7 @@ class Facts:
     """It was installed from a bundle, because it reaches no package source."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
+    ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

@@ -64,6 +64,7 @@ if [ -f "$S/manifest" ]; then
 		case $_line in
 		"enabled "*) note enabled "${_line#* }" && _units="$_units ${_line#* }.service" ;;
 		"started "*) note started "${_line#* }" ;;
+		"created "* | "original "* | "adopted "*) note recorded "${_line#* }" ;;
 		esac
 	done <"$S/manifest"
 fi

@@ -64,6 +64,8 @@ class MesosFacts:
     """Those of them that share an executor: tasks of pods, and of frameworks with their own executors."""
     volumes: int = 0
     """Persistent volumes of the agent."""
+    volume_roles: frozenset[str] = frozenset()
+    """The roles that they are reserved for."""
     present: Mapping[str, str] = field(default_factory=dict)
     """The runtime of the programs in the declared places that are not of a release by mesosctl, by program; "" for one
     that is missing."""
@@ -109,6 +111,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         tasks=tuple(answer.all("mesos_task")),
         grouped=tuple(answer.all("mesos_grouped")),
         volumes=len(answer.all("mesos_volume")),
+        volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
         present=dict(answer.pairs("mesos_present")),
         unread=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
         installed=frozenset(names),

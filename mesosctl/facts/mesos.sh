@@ -1,6 +1,6 @@
 # Facts about the Mesos and Marathon of a host: the configuration in place and the data that it leads to; read by
 # mesos.py, which also sets the variables: what the inventory declares, and where the services' scripts are. See
-# host.sh for tell and note.
+# host.sh for tell and note, and ownership.sh for sockets and has_unit.
 
 # mesos_kind PROGRAM…: sets _kind, the runtime that each program is of, `bundled` or `apache`; nothing for a missing one.
 mesos_kind() {
@@ -92,14 +92,6 @@ mesos_rejects() {
 		_SYSTEMD_UNIT=mesos-agent.service 2>/dev/null | grep -q 'Incompatible agent info'
 }
 
-# mesos_ours SERVICE: whether mesosctl has written its unit or init script.
-mesos_ours() {
-	for _file in "/etc/systemd/system/$1.service" "/etc/init.d/$1"; do
-		if recorded "created $_file" || recorded "original $_file"; then return 0; fi
-	done
-	return 1
-}
-
 # mesos_links PATH FOLDER: whether PATH is a link into that folder.
 mesos_links() { [ -L "$1" ] && case $(readlink "$1") in "$2"/*) ;; *) false ;; esac; }
 
@@ -112,14 +104,10 @@ mesos_path() {
 # Running programs, if mesosctl has not written their services yet.
 # shellcheck disable=SC2086 # pairs of words
 set -- $mesos_ports
-_strangers='' _sockets=''
+_strangers=''
 while [ $# -gt 1 ]; do
 	_found=
-	if ! mesos_ours "$1"; then
-		# finding the process of a socket reads the open files of all processes, so first see whether the port is in use
-		[ -n "$_sockets" ] || _sockets="$(ss -Hltn 2>/dev/null) "
-		case $_sockets in *":$2 "*) _found=$(servers_at "$1" "$2" | head -n 1) ;; esac
-	fi
+	case $sockets in *" $2:"*) has_unit "$1" || _found=$(servers_at "$1" "$2" | head -n 1) ;; esac
 	[ -z "$_found" ] || tell mesos_stranger "$1 $_found"
 	_strangers="$_strangers $1=${_found%% *} "
 	shift 2

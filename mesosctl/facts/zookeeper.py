@@ -38,7 +38,7 @@ class DataDirectory:
     identity: str = ""
     """The same for two paths of one directory; "" if it does not exist."""
     owner: str = ""
-    """USER:GROUP."""
+    """USER:GROUP of its `version-2`, or of itself if it has none."""
     mount: str = ""
     """The mount point of its file system."""
     free_mb: int = 0

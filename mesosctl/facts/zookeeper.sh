@@ -46,13 +46,10 @@ zk_config() {
 	if [ "$_config" -ef "$zk_conf/zoo.cfg" ]; then echo "$zk_conf/zoo.cfg"; else readlink -m "$_config"; fi
 }
 
-# zk_local PID: whether it has the host's files, and is in no container.
-zk_local() { [ "$(readlink "$zk_proc/$1/ns/mnt")" = "$(readlink "$zk_proc/self/ns/mnt")" ]; }
-
 # zk_process PID: a running server as `PID UNIT PORT CONFIGURATION DATA`, `-` for what cannot be known. A server in a
 # container has its own network and files, and is left out.
 zk_process() {
-	zk_local "$1" || return 0
+	on_host "$1" || return 0
 	_unit=$(sed -n 's#^.*/\([^/]*\.\(service\|scope\)\)$#\1#p' "$zk_proc/$1/cgroup" 2>/dev/null | head -n 1)
 	# after the class: a zoo.cfg, or port and directory
 	_arguments=$(tr '\0' '\n' <"$zk_proc/$1/cmdline" | sed '1,/^org[.]apache[.]zookeeper[.]server/d' | head -n 2 | tr '\n' ' ')
@@ -98,7 +95,10 @@ zk_directory() {
 	case $_myid in *[!0-9]*) _myid= ;; esac
 	_there=$1
 	while [ ! -d "${_there:-/}" ]; do _there=${_there%/*}; done
-	_is=$(stat -L -c '%d:%i %U:%G %m' "${_there:-/}")
+	# the owner is that of the data, because the directory itself may be shared
+	_is=$(stat -L -c '%d:%i %U:%G %m' "${_there:-/}" "$1/version-2" 2>/dev/null)
+	_owner=${_is#*"$nl"} _owner=${_owner#* } _is=${_is%%"$nl"*}
+	_is="${_is%% *} ${_owner%% *} ${_is#* * }"
 	[ "$_there" = "$1" ] || _is="- ${_is#* }"
 	_free=$(df -Pk "${_there:-/}" 2>/dev/null | awk 'NR == 2 { print int($4 / 1024) }')
 	for _kind in log rest; do
@@ -111,14 +111,18 @@ zk_directory() {
 
 zk_file=$zk_conf/zoo.cfg
 if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
-	_servers=$(grep -sl 'org[.]apache[.]zookeeper[.]server' "$zk_proc"/[0-9]*/cmdline)
+	# Other servers matter only while ours is not in place, or something else has one of its ports.
+	_servers=
+	if ! has_unit zookeeper || ! recorded "started zookeeper" || ! is_ours "$zk_data" || [ "${busy_ports#* zookeeper }" != "$busy_ports" ]; then
+		[ -z "$zk_data" ] || _servers=$(grep -sl 'org[.]apache[.]zookeeper[.]server' "$zk_proc"/[0-9]*/cmdline)
+	fi
 	# The configuration in place: ours; or that of a server which was set up elsewhere, with the data that the inventory names.
 	if [ -n "$zk_data" ] && ! grep -qs '^# Written by mesosctl' "$zk_file"; then
 		for _pid in $_servers; do
 			_pid=${_pid%/cmdline} _pid=${_pid##*/}
 			_config=$(zk_config "$_pid")
 			case $_config in /*) ;; *) continue ;; esac
-			if zk_local "$_pid" && zk_read "$_config" && [ "${_data%/}" = "$zk_data" ]; then zk_file=$_config; fi
+			if on_host "$_pid" && zk_read "$_config" && [ "${_data%/}" = "$zk_data" ]; then zk_file=$_config; fi
 		done
 	fi
 	_data='' _log=''
@@ -140,7 +144,6 @@ if [ -n "$zk_data" ] || [ -e "$zk_file" ] || [ -L "$zk_file" ]; then
 	[ ! -e "$S/dirty/zookeeper" ] || tell zookeeper_pending 1
 	if [ -f "$S/manifest" ]; then
 		sed -n -e "s#^\(created\|original\) \(.*/myid\|$zk_conf/[a-z]*store\.pem\|$zk_conf/zoo\.cfg\(\.next\)\{0,1\}\)\$#$n zookeeper_record \1 \2#p" \
-			-e "s#^created \($zk_data\|$zk_log\)\$#$n zookeeper_record created \1#p" \
 			-e "s#^started zookeeper\$#$n zookeeper_started 1#p" "$S/manifest"
 	fi
 	for _pid in $_servers; do

@@ -14,8 +14,26 @@ from mesosctl.model.distribution import Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags
 from mesosctl.settings.problem import Severity, nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
+from mesosctl.tasks.monitoring.settings import Monitoring
 
 _VOLATILE = ("/tmp", "/run", "/var/run", "/dev/shm")
+_SYSTEM = (
+    "/bin",
+    "/dev",
+    "/etc",
+    "/lib",
+    "/lib64",
+    "/proc",
+    "/root",
+    "/run",
+    "/sbin",
+    "/sys",
+    "/usr",
+    "/var",
+    "/var/lib",
+)
+"""A host stops working if one of these is closed to all but the user of a service."""
+_SHARED = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cache", "/var/log", "/var/tmp")
 _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
@@ -38,6 +56,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _masters(cluster, reader)
     _zookeeper_credentials(cluster, reader)
     _paths(cluster, reader)
+    _system_directories(cluster, reader)
     _flags(cluster, reader)
     _clusterd(cluster, reader)
     _marathon_flags(cluster, reader)
@@ -256,6 +275,31 @@ def _paths(cluster: Cluster, reader: SettingsReader) -> None:
         if any(directory == volatile or directory.startswith(volatile + "/") for volatile in _VOLATILE):
             message = f"{directory} is emptied by a reboot, and what is in it must survive one"
             reader.complain(path, message, severity=Severity.WARNING, expected="a directory such as /var/lib/…")
+
+
+def _system_directories(cluster: Cluster, reader: SettingsReader) -> None:
+    """An error only where the directory cannot work: services that run as root can share one."""
+    zookeeper, mesos, monitoring = cluster.zookeeper, cluster.mesos, cluster.settings(Monitoring)
+    has_logins = any(host.ssh.user != "root" for host in cluster.hosts)
+    vital = (*_SYSTEM, "/home") if has_logins else _SYSTEM
+    for path, directory, role, is_root in (
+        (("zookeeper", "data_dir"), zookeeper.data_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
+        (("zookeeper", "data_log_dir"), zookeeper.data_log_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
+        (("zookeeper", "log_dir"), zookeeper.log_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
+        (("mesos", "log_dir"), mesos.log_dir, Role.MASTER, True),
+        (("mesos", "master", "work_dir"), mesos.master.work_dir, Role.MASTER, True),
+        (("mesos", "agent", "work_dir"), mesos.agent.work_dir, Role.AGENT, True),
+        (("monitoring", "data_dir"), monitoring.data_dir, Role.MONITORING, False),
+    ):
+        if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
+            parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
+            is_impossible = directory in ("/proc", "/sys") or (directory in vital and not is_root)
+            reader.complain(
+                path,
+                f"{directory} belongs to the operating system",
+                severity=Severity.ERROR if is_impossible else Severity.WARNING,
+                expected=f"a directory for this service alone, such as {parent}/{path[0]}",
+            )
 
 
 def _flags(cluster: Cluster, reader: SettingsReader) -> None:

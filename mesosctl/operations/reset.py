@@ -13,6 +13,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import NamedTuple
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
@@ -25,7 +26,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.keys import locked_out
 from mesosctl.report import Report
-from mesosctl.resources.program import STATE_DIR, Mode
+from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.tasks import Stage
 from mesosctl.tasks.component import Component
@@ -115,33 +116,48 @@ def _way_in(resource: Resource) -> bool:
     return isinstance(resource, Block) and resource.name == "operator"
 
 
+class DataFolder(NamedTuple):
+    """A folder of data or logs."""
+
+    entries: tuple[str, ...] = ()
+    """What the services that have it in the inventory write."""
+    in_use: tuple[str, ...] = ()
+    """What the services write that mesosctl has installed with it."""
+
+
 def _data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The data that the present services have written. Of other folders, only those that mesosctl created are certain
-    not to be somebody else's."""
-    found: dict[str, bool] = {}
+    return [_emptied(path, folder) for path, folder in _folders(cluster, facts).items()]
+
+
+def _folders(cluster: Cluster, facts: Facts) -> dict[str, DataFolder]:
+    """The folders of all components, in the present configuration and in the inventory."""
+    folders: dict[str, DataFolder] = {}
+
+    def add(paths: Sequence[str], entries: tuple[str, ...], *, is_in_use: bool) -> None:
+        for path in paths:
+            known = folders.get(path, DataFolder())
+            in_use = known.in_use + entries if is_in_use else known.in_use
+            folders[path] = DataFolder(tuple(dict.fromkeys(known.entries + entries)), tuple(dict.fromkeys(in_use)))
+
     for component in COMPONENTS:
-        for path, in_use in _folders(cluster, facts, component).items():
-            found[path] = found.get(path, False) or in_use
-    return [_emptied(path, ours=in_use) for path, in_use in found.items()]
+        installed = component.service in facts.mesos.installed
+        declared, present = component.folders(cluster), component.folders_in_use(facts)
+        add(declared.data, component.entries.data, is_in_use=False)
+        add(present.data, component.entries.data, is_in_use=installed)
+        add((*present.logs, *declared.logs), component.entries.logs, is_in_use=installed)
+    return folders
 
 
-def _folders(cluster: Cluster, facts: Facts, component: Component) -> dict[str, bool]:
-    """The folders of a component's data and logs, in the present configuration and in the inventory, and whether a
-    service that mesosctl manages uses them."""
-    installed, declared = component.service in facts.mesos.installed, component.folders(cluster)
-    in_use = component.folders_in_use(facts).all
-    return dict.fromkeys(declared.data, False) | dict.fromkeys((*in_use, *declared.logs), installed)
-
-
-def _emptied(path: str, *, ours: bool) -> Command:
-    """The content of a folder; the folder itself belongs to its chapter."""
-    quoted = shlex.quote(path)
-    known = "" if ours else f"recorded {shlex.quote(f'created {path}')} && "
+def _emptied(path: str, folder: DataFolder) -> Command:
+    """What our services wrote into a folder; the folder itself belongs to its chapter. If it is not on record, that is
+    certain only for the services that use it."""
+    quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(entry_words, folder)))
+    select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
     return Command(
-        name=f"everything in {path}",
-        check=f'{known}[ -n "$(ls -A {quoted} 2>/dev/null)" ]',
+        name=f"the cluster's files in {path}",
+        check=f'{select}has_own_entries {quoted} "$entries"',
         apply="false",
-        revert=f"find {quoted} -xdev -mindepth 1 -delete",
+        revert=f'{select}own_entries {quoted} "$entries" delete_entry',
     )
 
 
@@ -171,8 +187,7 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     packages = tuple(name for name in facts.mesos.packages if name not in named)
     found: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
     found.append(ServiceRemoved(name="docker", manager=facts.init))
-    for component in COMPONENTS:
-        found += [Directory(path=path) for path in _folders(cluster, facts, component)]
+    found += [Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, facts).items()]
     for component in COMPONENTS:
         found += component.leftovers(cluster, host, facts)
     known = {item.id for item in present if not isinstance(item, Command) or item.revert}

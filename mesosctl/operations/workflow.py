@@ -9,6 +9,7 @@ from typing import Protocol
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
+from mesosctl.engine.occupants import gather_occupants
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
@@ -187,6 +188,7 @@ def _check_safety(
     run: Run, steps: Sequence[Step], others: Sequence[Host], *, accepted: Collection[str]
 ) -> dict[str, Facts]:
     """Refuse what would lose data. Returns the facts of the `others`."""
+    gather_occupants(run)
     seen = run.facts_of(others)
     refuse(run.cluster, seen | run.facts, accepted, in_steps=_changes_members(run, steps))
     return seen

@@ -216,27 +216,8 @@ files() {
 # same MODE OWNER PATH: succeeds if mode and owner are right, according to `files`.
 same() { case "$nl$stats$nl" in *"$nl$1 $2 $3$nl"*) return 0 ;; *) return 1 ;; esac; }
 
-# directory INDEX MODE OWNER PATH NOTIFY
-directory() {
-	if [ -d "$4" ]; then
-		if same "$2" "$3" "$4"; then say "$1" ok; return; fi
-		_why="mode and owner $(stat -L -c '%a %U:%G' "$4") become $2 $3"
-	else
-		[ ! -e "$4" ] || fail "$1" "$4 exists and is no directory"
-		_why=create
-	fi
-	notify "$1" "$5"
-	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
-	if [ "$_why" = create ]; then
-		_out=$(parents "$4/" 2>&1) || fail "$1" "cannot create" "$_out"
-		open_state
-	fi
-	_out=$({ chown "$3" "$4" && chmod "$2" "$4"; } 2>&1) || fail "$1" "cannot set mode and owner" "$_out"
-	say "$1" changed "$_why"
-}
-
-# file INDEX SUM MODE OWNER PATH NAME NOTIFY UMASK: succeeds when the content has to be written to $t.
-file() {
+# put_file INDEX SUM MODE OWNER PATH NAME NOTIFY UMASK: succeeds when the content has to be written to $t.
+put_file() {
 	temporary "$5"
 	_at=$5
 	case "$nl$sums$nl" in
@@ -331,20 +312,6 @@ ascend() {
 		forget "$1" "created $_p"
 		_p=${_p%/*}
 	done
-}
-
-# undirectory INDEX PATH NOTIFY: removes a directory that was created here, if it is empty.
-undirectory() {
-	[ "$w" = 0 ] || [ -d "$2" ] || forget "$1" "created $2"
-	if ! recorded "created $2" || [ ! -d "$2" ]; then say "$1" ok; return; fi
-	if [ "$w" = 0 ]; then say "$1" pending "remove if empty"; return; fi
-	if rmdir "$2" 2>/dev/null; then
-		forget "$1" "created $2"
-		ascend "$1" "$2"
-		say "$1" changed remove
-	else
-		say "$1" ok "kept: not empty"
-	fi
 }
 
 # block INDEX PATH NAME BEGIN END CONTENT MODE OWNER NOTIFY: CONTENT includes the marker lines; empty removes the block.
@@ -462,15 +429,21 @@ link() {
 	say "$1" changed "link to $3"
 }
 
-# account INDEX NAME HOME
+# account INDEX NAME HOME: a user that exists with another login group stays as it is, and gets a group of its name.
 account() {
-	if id "$2" >/dev/null 2>&1; then say "$1" ok; return; fi
-	if [ "$w" = 0 ]; then say "$1" pending create; return; fi
-	_group="--user-group"
-	! getent group "$2" >/dev/null || _group="--gid $2"
-	_out=$(useradd --system $_group --home-dir "$3" --no-create-home --shell /usr/sbin/nologin "$2" 2>&1) || fail "$1" "cannot create the user" "$_out"
-	record "user $2" || unwritten "$1" $S/manifest
-	say "$1" changed create
+	_login=$(id -gn "$2" 2>&1) || id "$2" >/dev/null 2>&1 || _login=
+	_group="--gid $2"
+	[ "$_login" = "$2" ] || getent group "$2" >/dev/null || _group=--user-group
+	if [ -n "$_login" ] && [ "$_group" != --user-group ]; then say "$1" ok; return; fi
+	_why="create${_login:+ its group}"
+	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
+	if [ -n "$_login" ]; then
+		_out=$(groupadd --system "$2" 2>&1) || fail "$1" "cannot create the group" "$_out"
+	else
+		_out=$(useradd --system $_group --home-dir "$3" --no-create-home --shell /usr/sbin/nologin "$2" 2>&1) || fail "$1" "cannot create the user" "$_out"
+		record "user $2" || unwritten "$1" $S/manifest
+	fi
+	say "$1" changed "$_why"
 }
 
 # archive INDEX SUM PATH OWNER NOTIFY: unpacks the uploaded tarball.

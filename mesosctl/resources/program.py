@@ -40,7 +40,7 @@ from mesosctl.resources.types import (
     SettingLine,
 )
 
-PARTS = ("prelude", "file_checks", "package_locks", "packages", "strangers", "services")
+PARTS = ("prelude", "directories", "file_checks", "package_locks", "packages", "strangers", "services")
 """The files of the prelude."""
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
@@ -105,6 +105,9 @@ def compile_program(
     body = [f"d={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
         body.append(_log_words(resources, lock))
+    managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
+    if managed and not mode.revert:
+        body.append(f"managed={_q(' '.join(managed))}\n")
     body += _steps(resources, mode.revert)
     return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
@@ -187,7 +190,8 @@ def _hushed(item: Resource, step: str) -> str:
 
 
 def _directory(item: Directory, index: int) -> str:
-    return f"directory {index} {_words(_mode(item), _owner(item), _path(item.path), _services(item))}\n"
+    words = _words(_mode(item), _owner(item), _path(item.path), _services(item), entry_words(item.entries))
+    return f"put_directory {index} {words}\n"
 
 
 @functools.lru_cache(maxsize=1024)  # most files are the same on many hosts
@@ -199,7 +203,7 @@ def _file(item: File, index: int) -> str:
     steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
     steps += [f'chmod {mode} "$t"'] if int(mode, 8) & ~0o666 else []
     steps.append(f'printf %s {_q(item.content)} >"$t"')
-    return f"if file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
+    return f"if put_file {index} {words}; then\n{' && '.join(steps)}\nwritten $? {index}\nfi\n"
 
 
 def _mode(item: File | Directory) -> str:
@@ -226,6 +230,15 @@ def _path(path: str) -> str:
     if not SAFE_PATH.fullmatch(path):
         raise ValueError(f"unsafe path {path!r}")
     return path
+
+
+def entry_words(entries: Sequence[str]) -> str:
+    """`Directory.entries` for the prelude. A pattern that could match the directory itself, or all that is in it, is an
+    error of the caller."""
+    for entry in entries:
+        if not re.fullmatch(r"\.?\w[\w.*?-]+(/\.?[\w*][\w.*?-]*)*(/(\+[\w.]+)?)?", entry):
+            raise ValueError(f"unsafe pattern {entry!r}")
+    return " ".join(entries)
 
 
 def _escaped(path: str) -> str:
@@ -277,7 +290,7 @@ def _(item: FileReverted, index: int) -> str:
 
 @_revert.register
 def _(item: Directory, index: int) -> str:
-    return f"undirectory {index} {_words(_path(item.path))}"
+    return f"undirectory {index} {_words(_path(item.path), entry_words(item.entries))}"
 
 
 @_set.register

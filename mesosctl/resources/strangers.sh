@@ -16,15 +16,23 @@ program_of() {
 		$0 == "mesosctl.runtime.agent" { print "mesos-agent"; exit }'
 }
 
+# on_host PID: whether a process is in no container. A mount namespace proves nothing: hardened units have one, too.
+on_host() {
+	_at=${root-}/proc
+	[ ! -e "$_at/$1/root" ] || { [ "$_at/$1/root" -ef "$_at/self/root" ] && [ "$_at/$1/ns/pid" -ef "$_at/self/ns/pid" ]; }
+}
+
+# unit_of PID: the service of systemd that a process belongs to, if any.
+unit_of() { sed -n 's#^.*/\([^/]*\.service\)\(/.*\)\{0,1\}$#\1#p' "${root-}/proc/$1/cgroup" 2>/dev/null | head -n 1; }
+
 # servers: all processes that do such work, as `PID SERVICE UNIT`, `-` for none. Those in containers have their own files,
 # and are left out.
 servers() {
 	grep -lsE 'zookeeper|marathon|mesos(-|ctl[.]runtime[.])(master|agent|slave)' "${root-}"/proc/[0-9]*/cmdline | while read -r _file; do
 		_pid=${_file%/cmdline} _pid=${_pid##*/}
 		_program=$(program_of "$_pid")
-		if [ -z "$_program" ]; then continue; fi
-		if [ "$(readlink "${root-}/proc/$_pid/ns/mnt")" != "$(readlink "${root-}/proc/self/ns/mnt")" ]; then continue; fi
-		_unit=$(sed -n 's#^.*/\([^/]*\.service\)$#\1#p' "${root-}/proc/$_pid/cgroup" 2>/dev/null | head -n 1)
+		if [ -z "$_program" ] || ! on_host "$_pid"; then continue; fi
+		_unit=$(unit_of "$_pid")
 		echo "$_pid $_program ${_unit:--}"
 	done
 }

@@ -29,12 +29,23 @@ class Resource:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Directory(Resource):
-    """A directory. Existing content stays; a revert removes it only if it was created here and is empty."""
+    """A directory. Existing content stays; a revert removes it only if it was created here and is empty.
+
+    One for a service's data or logs has the last three fields. If it existed before and has other entries too, it keeps
+    its mode and owner.
+    """
 
     path: str
     mode: str = "0755"
     owner: str = "root"
     group: str = "root"
+    service: str = ""
+    """The service that writes there."""
+    key: str = ""
+    """The key of the inventory that sets the path."""
+    entries: tuple[str, ...] = ()
+    """What the service writes there, as patterns of the shell: `name` is a file, `name/` a directory with all that is
+    in it, and `name/+marker` such a directory only if it has that entry."""
 
     @property
     def id(self) -> str:
@@ -123,7 +134,8 @@ class Link(Resource):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Account(Resource):
-    """A system user with a group of the same name and no login. A revert keeps it, because files may belong to it."""
+    """A system user with a group of the same name and no login. An existing user is not changed. A revert keeps both,
+    because files may belong to them."""
 
     name: str
     home: str

@@ -31,6 +31,14 @@ class Folders:
         return tuple(dict.fromkeys((*self.data, *self.logs)))
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Entries:
+    """What a service writes into its folders, in the form of `Directory.entries`. Nothing else there is deleted."""
+
+    data: tuple[str, ...] = ()
+    logs: tuple[str, ...] = ()
+
+
 def _nothing(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return []
 
@@ -48,6 +56,7 @@ class Component:
     group: str
     """Its group and its role in Ansible."""
     folders: Callable[[Cluster], Folders]
+    entries: Entries
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
     """The folders in the host's present configuration, whatever the inventory declares now."""
     memory_mb: Callable[[Cluster], int]

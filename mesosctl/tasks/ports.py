@@ -28,7 +28,7 @@ class Port:
     path: KeyPath
     """The key of the inventory that sets it."""
     program: str
-    """The service or program that listens there."""
+    """The service that listens there."""
     callers: frozenset[Role] = frozenset()
     """Roles whose hosts connect to it."""
 
@@ -46,9 +46,11 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             path = ("mesos", "agent", "port")
             return (Port(cluster.mesos.agent.port, "the agent", path, "mesos-agent", _MONITORING | {Role.MASTER}),)
         case Role.MARATHON:
-            return (Port(cluster.marathon.port, "Marathon", ("marathon", "port"), "marathon", _MONITORING),)
+            number = cluster.marathon.client_port
+            key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
+            return (Port(number, "Marathon", ("marathon", *key), "marathon", _MONITORING),)
         case Role.MONITORING:
-            return (Port(cluster.settings(Monitoring).port, "Prometheus", ("monitoring", "port"), "prometheus"),)
+            return (Port(cluster.settings(Monitoring).port, "Prometheus", ("monitoring", "port"), "mesos-prometheus"),)
 
 
 def _zookeeper(cluster: Cluster) -> Iterator[Port]:
@@ -76,10 +78,8 @@ def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
     for role in filter(host.has, Role):
         yield from of_role(cluster, role)
     if cluster.with_role(Role.MONITORING):
-        monitoring = cluster.settings(Monitoring)
-        # the kernel keeps the first 15 characters of a process' name
-        program = "node_exporter" if monitoring.node_exporter else "prometheus-node"
-        yield Port(monitoring.node_port, "the node exporter", ("monitoring", "node_port"), program, _MONITORING)
+        number, path = cluster.settings(Monitoring).node_port, ("monitoring", "node_port")
+        yield Port(number, "the node exporter", path, "mesos-node-exporter", _MONITORING)
 
 
 def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:

@@ -105,7 +105,8 @@ def facts(lab: Lab, made: Cluster) -> Facts:
         for text in done.stdout.decode().splitlines():
             line(text)
 
-    return replace(gather(made, HOST, execute), network=NetworkFacts())  # the addresses here are made up
+    # the addresses of these inventories are made up
+    return replace(gather(made, HOST, execute, occupants=True), network=NetworkFacts())
 
 
 def refused(lab: Lab, made: Cluster) -> dict[str, str]:

@@ -107,7 +107,8 @@ def facts(lab: Lab, made: Cluster) -> Facts:
         for text in done.stdout.decode().splitlines():
             line(text)
 
-    return replace(gather(made, made.hosts[0], execute), network=NetworkFacts())  # the addresses here are made up
+    # the addresses of these inventories are made up
+    return replace(gather(made, made.hosts[0], execute, occupants=True), network=NetworkFacts())
 
 
 def refused(made: Cluster, its: Facts) -> list[str]:

@@ -374,6 +374,9 @@ def test_account(box: Box) -> None:
     assert box.statuses([account], APPLY) == ["changed"]
     assert box.statuses([account], APPLY) == ["ok"]
     assert box.sh("getent passwd testzk | cut -d: -f6,7; id -gn testzk") == "/srv/t:/usr/sbin/nologin\ntestzk\n"
+    box.sh("userdel theirzk; groupdel theirzk; useradd -g users -M theirzk")
+    box.run([Account(name="theirzk", home="/"), Directory(path="/srv/t/zk", owner="theirzk", group="theirzk")], APPLY)
+    assert box.sh("stat -c %U:%G /srv/t/zk; id -gn theirzk") == "theirzk:theirzk\nusers\n"
 
 
 UNIT = """[Unit]

@@ -19,7 +19,7 @@ CALLS = {
 }
 """By kind of id: the classes and functions that take one as their first argument."""
 VARIABLES = {
-    "refusal": ("LOST_APPS", "LOST_SETTINGS"),
+    "refusal": ("LOST_APPS", "LOST_SETTINGS", "FOREIGN_IDS"),
     "cause": ("SIGNS", "cause", "KEEPS_EXITING", "NO_SPACE", "EXIT_STATUS"),
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }

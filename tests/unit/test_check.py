@@ -21,6 +21,7 @@ from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import Facts, ListeningPort, Mount, assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.network import IpRoute, NetworkFacts
+from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
 from mesosctl.inspection.check.host import java_release
@@ -289,10 +290,9 @@ class TestSafety:
 
 def test_a_port_is_fine_with_the_clusters_own_service() -> None:
     mine = (ListeningPort(2181, "*", "java", 7), ListeningPort(5050, "*", "mesos-master", 8), *GOOD.listeners)
-    assert [finding.severity for finding in look("m1", listeners=mine, programs={7: "zookeeper"})["ports"]] == [
-        CheckSeverity.OK
-    ]
-    other = look("m1", listeners=mine, programs={7: "marathon"})["ports"]
+    ours = OwnershipFacts(own_ports=frozenset({2181, 5050}))
+    assert [finding.severity for finding in look("m1", listeners=mine, ownership=ours)["ports"]] == [CheckSeverity.OK]
+    other = look("m1", listeners=mine, ownership=OwnershipFacts(own_ports=frozenset({5050})))["ports"]
     assert "2181 (ZooKeeper's clients) is in use by java, process 7" in other[0].message
 
 
@@ -416,7 +416,6 @@ class TestProbes:
             "knock 10.0.0.1 2181 open",
             "name m1 10.0.0.1 fe80::1 ",
             "name m2 ",
-            "program 77 zookeeper",
             "source http://m/x",
             "source http://n/y Could not connect",
             "time_service chronyd active",
@@ -425,7 +424,6 @@ class TestProbes:
         )
         assert facts.port_probes == {("10.0.0.1", 2181): "open"}
         assert facts.names == {"m1": ("10.0.0.1", "fe80::1"), "m2": ()}
-        assert facts.programs == {77: "zookeeper"}
         assert facts.sources == {"http://m/x": "", "http://n/y": "Could not connect"}
         assert facts.time_service == "chronyd active"
         assert facts.container
@@ -512,7 +510,7 @@ class TestProbes:
             "sslcacert = /etc/rhsm/ca/redhat-uep.pem\nenabled = 1\n"
         )
         text = (Path(engine.__path__[0]) / "deep_facts.sh").read_text()
-        functions = text[: text.index("\nif command -v ss ")]
+        functions = text[: text.index('\nif [ "$docker" = 1 ]')]
         functions = functions.replace("/etc/yum.repos.d", str(tmp_path)).replace("/usr/lib/apt", str(tmp_path))
         done = subprocess.run(["sh", "-c", f"{functions}\nsources"], capture_output=True, text=True, check=True)
         assert done.stdout.splitlines() == [

@@ -21,14 +21,14 @@ from mesosctl.engine import audit
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
-from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.inspection.logs import service_named
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 from mesosctl.operations import reset
 from mesosctl.report import HostFailure, HostReport, Report
-from mesosctl.resources.types import Command, Resource
+from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, safety_checks
 
 INVENTORY = """\
@@ -302,13 +302,6 @@ class TestReset:
         ]
         facts = replace(assumed("debian"), mesos=MesosFacts(**mesos))
         return {item.id: item for item in step.resources(cluster, cluster.with_role(Role.AGENT)[0], facts)}
-
-    def test_foreign_data_are_kept(self, inventory: Path) -> None:
-        agent = Configured(flags={"work_dir": "/srv/agent"})
-        found = self.resources(inventory, reset.DATA, installed=frozenset({"mesos-agent"}), agent=agent)
-        sure = {name for name, item in found.items() if isinstance(item, Command) and "recorded" not in item.check}
-        assert sure == {"everything in /srv/agent", "everything in /var/log/mesos"}
-        assert {"everything in /var/lib/mesos/agent", "everything in /var/lib/zookeeper"} < found.keys()
 
     def test_services_of_former_roles_end(self, inventory: Path) -> None:
         services = frozenset({"zookeeper", "mesos-master", "mesos-agent"})

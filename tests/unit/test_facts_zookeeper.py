@@ -14,12 +14,11 @@ SERVER = "java\0org.apache.zookeeper.server.quorum.QuorumPeerMain\0/etc/zookeepe
 
 @pytest.mark.parametrize(("command_line", "reported"), [(SERVER, True), ("", False)])
 def test_a_server_that_ends_meanwhile_is_not_somebody_elses(command_line: str, reported: bool, tmp_path: Path) -> None:
-    for name in ("7", "self"):
-        (tmp_path / name / "ns").mkdir(parents=True)
-        (tmp_path / name / "ns" / "mnt").symlink_to("mnt:[1]")
+    (tmp_path / "7").mkdir()
     (tmp_path / "7" / "cmdline").write_text(command_line)
     (tmp_path / "7" / "cgroup").write_text("0::/system.slice/zookeeper.service\n")
-    program = f'tell() {{ echo "$@"; }}\nzk_proc={tmp_path} zk_conf=/etc/zookeeper/conf\n{FUNCTIONS}\nzk_process 7\n'
+    prelude = 'tell() { echo "$@"; }\non_host() { :; }\n'
+    program = f"{prelude}zk_proc={tmp_path} zk_conf=/etc/zookeeper/conf\n{FUNCTIONS}\nzk_process 7\n"
     done = subprocess.run(["dash"], input=program, capture_output=True, text=True, check=False)
     found = "zookeeper_process 7 zookeeper.service - /etc/zookeeper/conf/zoo.cfg -\n"
     assert done.stdout == (found if reported else ""), done.stderr

@@ -362,16 +362,33 @@ def test_marathon_keeps_its_apps(before: dict[str, Any], now: dict[str, Any], re
     assert ids(made, {"m1": NEW}) == []
 
 
-def test_servers_that_were_started_by_hand_are_replaced_only_if_that_is_accepted() -> None:
+def test_a_running_server_is_not_replaced_by_a_service_without_a_program() -> None:
     made = cluster(host("h1", Role.MASTER, Role.AGENT, Role.MARATHON), distribution="preinstalled")
     strangers = {"mesos-master": "7 -", "mesos-agent": "8 mesos-slave.service", "marathon": "9 -"}
     programs = {"mesos-master": "apache", "mesos-agent": "apache"}
     found = safety_checks.refusals(made, {"h1": has(strangers=strangers, present=programs)})
-    assert [(refusal.id, refusal.may_be_accepted) for refusal in found] == [
-        *[("mesos-foreign", True)] * 3,
-        ("mesos-program", False),
-    ]
+    assert [(refusal.id, refusal.may_be_accepted) for refusal in found] == [("mesos-program", False)]
     assert "/usr/local/marathon/bin/start" in found[-1].what
+
+
+@pytest.mark.parametrize(
+    ("before", "now", "volume_roles", "refused"),
+    [
+        ("db", "prod", {"db"}, ["marathon-role"]),
+        ("db", "", {"db"}, ["marathon-role"]),
+        ("db", "prod", None, ["marathon-role"]),  # the agent was not asked
+        ("db", "prod", {"other"}, []),
+        ("db", "db", {"db"}, []),
+        ("", "db", None, []),
+    ],
+)
+def test_marathon_keeps_the_role_of_its_volumes(
+    before: str, now: str, volume_roles: set[str] | None, refused: list[str]
+) -> None:
+    flags = [{"mesos_role": role} if role else {} for role in (before, now)]
+    old, new = (cluster(MARATHON, host("a2", Role.AGENT), marathon=MarathonSettings(flags=each)) for each in flags)
+    agent = {} if volume_roles is None else {"a2": has(volume_roles=frozenset(volume_roles))}
+    assert ids(new, {"m1": in_place(old, "m1"), **agent}) == refused
 
 
 def test_the_last_marathon() -> None:

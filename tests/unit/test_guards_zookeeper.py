@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.ownership import ForeignDirectory, OwnershipFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.tasks import safety_checks
@@ -310,16 +311,9 @@ def theirs(**its: object) -> Facts:
     return member(1, [], **{"mode": "standalone", "ours": False, "processes": (process,), **its})  # type: ignore[arg-type]
 
 
-def test_a_running_foreign_server_is_named() -> None:
-    (refusal,) = found(cluster([1]), {1: theirs()})
+def test_the_data_of_a_foreign_server_are_moved_only_if_that_is_accepted() -> None:
+    (refusal,) = found(cluster([1], client_port=2182), {1: theirs(processes=(), mode="silent")})
     assert (refusal.id, refusal.where, refusal.may_be_accepted) == ("zookeeper-foreign", "z1", True)
-    for word in ("zookeeper.service", "77", "2181", DATA):
-        assert word in refusal.what
-
-
-def test_a_stopped_foreign_server_is_named() -> None:
-    (refusal,) = found(cluster([1]), {1: theirs(processes=(), mode="silent")})
-    assert refusal.id == "zookeeper-foreign"
     assert DATA in refusal.what
 
 
@@ -339,22 +333,14 @@ def test_a_server_that_is_run_in_another_way_cannot_be_taken_over(process: ZooKe
 
 def test_a_server_that_was_started_by_hand_can_be_taken_over_where_it_is() -> None:
     process = ZooKeeperProcess("7", "session-3.scope", "2181", "/opt/zookeeper/conf/zoo.cfg", DATA)
-    (refusal,) = found(cluster([1]), {1: theirs(processes=(process,))})
+    occupants = (ForeignDirectory(service="zookeeper", path=DATA, key="zookeeper.data_dir", data=("version-2",)),)
+    facts = replace(theirs(processes=(process,)), ownership=OwnershipFacts(occupants=occupants))
+    (refusal,) = found(cluster([1]), {1: facts})
     assert (refusal.id, refusal.may_be_accepted) == ("zookeeper-foreign", True)
-    moved = found(cluster([1], client_port=2182), {1: theirs(processes=(process,))})
-    assert not any(refusal.may_be_accepted for refusal in moved)
-
-
-def test_data_that_mesosctl_did_not_create_are_foreign() -> None:
-    left = {DATA: DataDirectory(path=DATA, snapshots=True, myid="3")}
-    refusals = found(cluster([1]), {1: replace(NEW, zookeeper=ZooKeeperFacts(directories=left))})
-    assert [refusal.id for refusal in refusals] == ["zookeeper-foreign", "zookeeper-id"]
-
-
-@pytest.mark.parametrize("record", [DATA, f"{DATA}/myid"])
-def test_own_data_are_known_after_a_reset(record: str) -> None:
-    left = ZooKeeperFacts(directories={DATA: WRITTEN}, records=frozenset({record}))
-    assert refused([1], {1: replace(NEW, zookeeper=left)}) == []
+    (refusal,) = found(cluster([1], client_port=2182), {1: facts})
+    assert (refusal.id, refusal.may_be_accepted) == ("zookeeper-foreign", False)
+    for word in ("session-3.scope", "process 7", "2181", DATA):
+        assert word in refusal.what
 
 
 def test_own_servers_are_never_foreign() -> None:

@@ -122,7 +122,7 @@ def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
         # systemd listens in sshd's place if sshd is started by its socket; either way we have logged in through that
         # port
         return listener.process in ("sshd", "systemd", "")
-    return port.program in (facts.programs.get(listener.pid), listener.process)
+    return port.number in facts.ownership.own_ports
 
 
 def _node_ports(view: HostView) -> Iterator[CheckResult]:

@@ -11,7 +11,12 @@ from mesosctl.tasks import safety_checks
 
 ID = "safety"
 
-REPORTED = {"host-address": "address", "docker-bridge": "docker-network", "mesos-python": "python"}
+REPORTED = {
+    "host-address": "address",
+    "docker-bridge": "docker-network",
+    "mesos-python": "python",
+    "port-foreign": "ports",
+}
 """Refusals by id that repeat an error of another check."""
 
 

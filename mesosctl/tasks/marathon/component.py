@@ -11,9 +11,10 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.ask import packed, unpacked
-from mesosctl.tasks.component import Component, Folders
+from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.marathon import configuration, service
 from mesosctl.tasks.mesos import package
+from mesosctl.tasks.mesos.configuration import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
@@ -148,6 +149,7 @@ COMPONENT = Component(
     stage="marathons",
     group="marathon",
     folders=lambda cluster: Folders(logs=(cluster.mesos.log_dir,)),
+    entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,
     address=service.address,

@@ -8,9 +8,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks.component import Component, Folders
+from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import service
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe
 
 TITLE = "Agents"
@@ -34,10 +34,15 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def _end_tasks(facts: Facts) -> list[Resource]:
     """End the agent's tasks. They survive a restart of the agent, but a host that loses the role must not keep them."""
-    if facts.init != "systemd":
-        return []
-    name = f"tasks of {service.AGENT}"
-    return [Command(name=name, check=service.AGENT_RUNS, apply="false", revert=service.END_AGENT)]
+    functions = service.task_functions(facts)
+    return [
+        Command(
+            name=f"tasks of {service.AGENT}",
+            check=f"{functions}agent_has_work",
+            apply="false",
+            revert=f"{functions}end_agent",
+        )
+    ]
 
 
 def _folders_in_use(facts: Facts) -> Folders:
@@ -69,6 +74,7 @@ COMPONENT = Component(
     stage="agents",
     group="mesos_agent",
     folders=lambda cluster: Folders(data=(cluster.mesos.agent.work_dir,), logs=(cluster.mesos.log_dir,)),
+    entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.AGENT),

@@ -8,7 +8,7 @@ were called slaves up to 0.28, and the start scripts still read `slaves`: both n
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
@@ -43,6 +43,18 @@ FILES = (
 """Files of mesosctl in the configuration directory."""
 
 PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent"}
+
+MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
+AGENT_ENTRIES: tuple[str, ...] = (
+    *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*"),
+    *("volumes/roles/", "volumes/trash/"),
+    "provisioner/containers/",
+)
+"""Of the bundled runtime, then those that only Apache Mesos has."""
+LOG_ENTRIES = (
+    *(f"{prefix}mesos-{name}.*" for prefix in ("", "lt-") for name in ("master", "agent", "slave")),
+    "marathon.log*",
+)
 
 READ_BY = {
     "mesos-master-env.sh": ("mesos-master",),
@@ -116,17 +128,26 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    mesos = cluster.mesos
-    master, agent = host.has(Role.MASTER), host.has(Role.AGENT)
-    folders = [mesos.log_dir] if master or agent else []
-    folders += [mesos.master.work_dir] if master else []
-    folders += [mesos.agent.work_dir] if agent else []
     return [
-        *(Directory(path=path) for path in dict.fromkeys(folders)),
+        *_directories(cluster, host),
         *_files(configuration_directory(cluster), _wanted(cluster, host, facts), services_of(host)),
         mesos_security.executor_key(cluster, host, configuration_directory(cluster), facts),
         *executor_tls.files(cluster, host, configuration_directory(cluster)),
     ]
+
+
+def _directories(cluster: Cluster, host: Host) -> Iterable[Directory]:
+    mesos = cluster.mesos
+    uses = [(mesos.log_dir, program, "mesos.log_dir", LOG_ENTRIES) for program in programs_of(host)[:1]]
+    if host.has(Role.MASTER):
+        uses.append((mesos.master.work_dir, PROGRAMS[Role.MASTER], "mesos.master.work_dir", MASTER_ENTRIES))
+    if host.has(Role.AGENT):
+        uses.append((mesos.agent.work_dir, PROGRAMS[Role.AGENT], "mesos.agent.work_dir", AGENT_ENTRIES))
+    directories: dict[str, Directory] = {}
+    for path, service, key, entries in uses:
+        earlier = directories[path].entries if path in directories else ()
+        directories[path] = Directory(path=path, service=service, key=key, entries=(*earlier, *entries))
+    return directories.values()
 
 
 def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:

@@ -12,7 +12,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.ask import packed, unpacked
-from mesosctl.tasks.component import Component, Folders
+from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, leaderless, members
 from mesosctl.text import plural
@@ -187,6 +187,7 @@ COMPONENT = Component(
     stage="masters",
     group="mesos_master",
     folders=lambda cluster: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
+    entries=Entries(data=configuration.MASTER_ENTRIES, logs=configuration.LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,
     log=lambda cluster: service.log_file(cluster, service.MASTER),

@@ -6,6 +6,7 @@ docs/endpoints of Apache Mesos, `/redirect` and `/metrics/snapshot`.
 
 from __future__ import annotations
 
+import importlib.resources
 import re
 from collections.abc import Mapping
 from typing import NamedTuple
@@ -14,6 +15,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
+from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.ask import basic, get
 from mesosctl.tasks.common import endpoint
@@ -26,13 +28,6 @@ TITLE = "Mesos' services"
 
 LAUNCHER = "/usr/local/sbin/mesos-service"
 MASTER, AGENT = PROGRAMS[Role.MASTER], PROGRAMS[Role.AGENT]
-AGENT_RUNS = f"systemctl is-active --quiet {AGENT}.service"
-END_AGENT = (
-    f"pid=$(systemctl show -p MainPID --value {AGENT}.service) && kill -s USR1 $pid && "
-    "for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 $pid 2>/dev/null || break; sleep 1; done; "
-    f"systemctl stop {AGENT}.service"
-)
-"""Stops an agent for good: on SIGUSR1 it also ends its tasks, which would otherwise keep running."""
 RUN_COMMANDS = "run commands on the agents as root"
 """What everyone may do at masters, agents and Marathon that require no credentials."""
 READY_TIMEOUT = 300
@@ -103,10 +98,17 @@ def _retired(program: str, facts: Facts) -> list[Resource]:
         ServiceRemoved(name=program, manager=facts.init),
         FileReverted(path=_unit_path(program, facts)),
     ]
-    if program == AGENT and facts.init == "systemd":
-        ours = f"recorded {sh(f'enabled {AGENT}')} && {AGENT_RUNS}"
-        found.insert(0, Command(name=f"tasks of {AGENT} have ended", check=f"! {{ {ours}; }}", apply=END_AGENT))
+    if program == AGENT and AGENT in facts.enabled:
+        functions = task_functions(facts)
+        name = f"tasks of {AGENT} have ended"
+        found.insert(0, Command(name=name, check=f"{functions}! agent_has_work", apply=f"{functions}end_agent"))
     return found
+
+
+def task_functions(facts: Facts) -> str:
+    """The text of end_tasks.sh, for the agent that a host has now."""
+    script = without_comments(importlib.resources.files(__package__).joinpath("end_tasks.sh").read_text())
+    return f"manager={facts.init} work_dir={sh(''.join(work_dir(facts.mesos.agent)))}\n{script}"
 
 
 def master(cluster: Cluster, host: Host, facts: Facts) -> Service:

@@ -14,7 +14,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Archive, Directory, Resource
 from mesosctl.tasks.ask import get
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.component import Component, Folders
+from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.monitoring import configuration, services
 from mesosctl.tasks.monitoring.settings import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
@@ -136,6 +136,7 @@ COMPONENT = Component(
     stage="monitoring",
     group="monitoring",
     folders=lambda cluster: Folders(data=(cluster.settings(Monitoring).data_dir,)),
+    entries=Entries(data=services.DATA_ENTRIES),
     memory_mb=lambda cluster: 512,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=address,

@@ -49,6 +49,9 @@ TEXTFILES = "/var/lib/mesos-node-exporter"
 """Files with metrics, which the node exporter adds to its own."""
 CERTIFICATES = f"{TEXTFILES}/certificates.prom"
 SCRIPT = f"/usr/local/sbin/{ASKER}"
+_BLOCK = "0" + "?" * 25
+"""Prometheus names a block of metrics by a ULID."""
+DATA_ENTRIES = (f"{_BLOCK}/+meta.json", f"{_BLOCK}.tmp*/", "chunks_head/", "wal/", "wbl/", "lock", "queries.active")
 
 
 class Software(NamedTuple):
@@ -191,7 +194,15 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     check = f"{promtool} check config {configuration.CONFIGURATION}"
     return [
         *_software(SERVER, its.prometheus, PROMETHEUS, cluster, facts),
-        Directory(path=its.data_dir, mode="0750", owner=USER, group=USER),
+        Directory(
+            path=its.data_dir,
+            mode="0750",
+            owner=USER,
+            group=USER,
+            service=PROMETHEUS,
+            key="monitoring.data_dir",
+            entries=DATA_ENTRIES,
+        ),
         Directory(path=configuration.FOLDER, mode="0750", group=USER),
         *configuration.files(cluster),
         # Before the restart: until then Prometheus keeps using the files that it has read.

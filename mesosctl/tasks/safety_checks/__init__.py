@@ -15,10 +15,10 @@ from mesosctl.tasks.safety_checks import (
     marathon,
     mesos,
     network,
+    ownership,
     packages,
     reset,
     software,
-    strangers,
     zookeeper,
     zookeeper_members,
     zookeeper_split,
@@ -37,7 +37,6 @@ CHECKS = (
     zookeeper_members,
     zookeeper_state,
     distribution,
-    strangers,
     mesos,
     agents,
     marathon,
@@ -60,4 +59,4 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = F
     for host in cluster.hosts:
         if its := facts.get(host.name):
             found += [refusal for component in COMPONENTS for refusal in component.refusals(cluster, host, its)]
-    return found
+    return [*found, *ownership.refusals(facts, found)]

@@ -12,11 +12,13 @@ from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.refusal import Refusal, some
 
 MEMORY = "memory"
+ANY_ROLE = "*"
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     yield from _state(cluster, facts)
     yield from _principal(cluster, facts)
+    yield from _role(cluster, facts)
     yield from _removed(cluster, facts)
 
 
@@ -76,6 +78,30 @@ def _keep(name: str) -> str:
     if name:
         return f"set mesos.authentication.marathon or marathon.flags.mesos_authentication_principal to {name}"
     return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
+
+
+def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    """Volumes stay reserved for the role that they were created with, and Marathon gets offers for one role only."""
+    if not cluster.with_role(Role.MARATHON):
+        return
+    declared = cluster.marathon.flags.get("mesos_role", ANY_ROLE)
+    roles = {marathon.flags.get("mesos_role", ANY_ROLE) for marathon in _started(facts).values()}
+    unseen = [host.name for host in cluster.with_role(Role.AGENT) if host.name not in facts]
+    for role in sorted(roles - {declared, ANY_ROLE}):
+        holders = [name for name, host_facts in facts.items() if role in host_facts.mesos.volume_roles]
+        if holders or unseen:
+            where = (
+                f"there are some on {some(holders, 'agents')}" if holders else f"not asked: {some(unseen, 'agents')}"
+            )
+            yield Refusal(
+                "marathon-role",
+                "",
+                f"Marathon's role would change from {role} to {declared}: apps with persistent volumes of the role "
+                f"{role} could not start again ({where})",
+                f"keep marathon.flags.mesos_role: {role}; or save the data of those apps and delete them, then run "
+                "this for all hosts",
+                may_be_accepted=True,
+            )
 
 
 def _removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:

@@ -64,7 +64,7 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             fix = (
                 f"move it by hand, one master after the other, each with --limit HOST: `mesosctl stop-cluster`, "
                 f"`mesosctl exec -- sh -c 'mkdir -p {_folder(new)} && cp -a {old} {_folder(new)}/'`, `mesosctl "
-                "bootstrap`, `mesosctl start-cluster`"
+                "bootstrap --accept mesos-foreign`, `mesosctl start-cluster`"
             )
         else:
             fix = f"keep the setting; or note the {LOST}, accept the change, and set them again"

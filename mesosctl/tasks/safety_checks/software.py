@@ -8,10 +8,13 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
 from mesosctl.tasks.proxy import tools as proxy
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.refusal import Refusal, some
+
+SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    yield from _without_program(cluster, facts)
     for host in cluster.hosts:
         its = facts.get(host.name)
         if not its:
@@ -38,3 +41,26 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
                 f"the proxy cannot be merged into {path}: {reason}",
                 "repair or remove that file, or set proxy.tools.maven to false",
             )
+
+
+def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    """A running server would be stopped, and the service that replaces it could not start."""
+    if cluster.distribution != "preinstalled":
+        return
+    for role, service in SERVICES.items():
+        hosts = {host.name: facts[host.name].mesos for host in cluster.with_role(role) if host.name in facts}
+        missing = [
+            name for name, mesos in hosts.items() if service in mesos.strangers and not mesos.present.get(service)
+        ]
+        if not missing:
+            continue
+        if role is Role.MARATHON:
+            path, key = f"{cluster.marathon.home}/bin/start", "marathon.home"
+        else:
+            path, key = f"{cluster.mesos.prefix}/sbin/{service} (nor in bin)", "mesos.prefix"
+        yield Refusal(
+            "mesos-program",
+            some(missing, "hosts"),
+            f"there is no {path}, which the service would run",
+            f"correct {key}; or make that file a script which runs the program with the arguments that it gets",
+        )

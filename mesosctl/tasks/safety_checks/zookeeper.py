@@ -12,7 +12,6 @@ from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper.members import ensembles
 
-TAKE_OVER = "to use its data for this cluster, accept this: they are kept"
 SPARE_MB = 64
 """Free space that must remain where data are moved to."""
 
@@ -29,48 +28,28 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 
 
 def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
-    """A server or its data, not installed by mesosctl, that the run would take over."""
-    its = facts.zookeeper
-    told: set[str] = set()
-    for process in its.processes:
-        managed = process.config == f"{CONF}/zoo.cfg"
-        if (managed and its.ours) or not _collides(cluster, process):
-            continue
-        told |= {process.data_dir, its.data_dir}
-        can_be_ours = (managed and process.unit == "zookeeper.service") or _in_place(cluster, facts, process)
-        yield Refusal(
-            "zookeeper-foreign",
-            host.name,
-            f"a ZooKeeper that mesosctl did not install runs here: {process.unit or 'no service'}, process "
-            f"{process.pid}, port {process.port or 'unknown'}, data in {process.data_dir or 'an unknown directory'}",
-            f"give the role zookeeper to another host; {TAKE_OVER}"
-            if can_be_ours
-            else "give the role zookeeper to another host, or choose ports and directories that this server does not "
-            "use (zookeeper.client_port, zookeeper.data_dir …)",
-            may_be_accepted=can_be_ours,
-        )
-    if its.config == "read" and not its.ours and not told and zookeeper_place.has_data(its):
-        told.add(its.data_dir)
-        yield Refusal(
-            "zookeeper-foreign",
-            host.name,
-            f"a ZooKeeper that mesosctl did not install is set up here and stopped: {CONF}/zoo.cfg, data in "
-            f"{its.data_dir}",
-            f"give the role zookeeper to another host; {TAKE_OVER}",
-            may_be_accepted=True,
-        )
-    if zookeeper_place.present(cluster, facts) is not None:
-        return  # Data would be moved: see _place.
-    for path in _declared(cluster):
-        in_use = its.ours and path in (its.data_dir, its.log_dir)
-        if its.directory(path).holds_data and path not in told and not in_use and not _made_here(its, path):
+    """What `ownership` cannot know: that a server cannot be taken over, or that its data would be moved."""
+    server = facts.zookeeper
+    for process in server.processes:
+        is_managed = process.config == f"{CONF}/zoo.cfg" and (server.ours or process.unit == "zookeeper.service")
+        if not is_managed and _collides(cluster, process) and not _in_place(cluster, facts, process):
             yield Refusal(
                 "zookeeper-foreign",
                 host.name,
-                f"{path} holds data of a ZooKeeper that mesosctl did not install",
-                f"name another directory ({_key(cluster, path)}), or move these data away; {TAKE_OVER}",
-                may_be_accepted=True,
+                f"a ZooKeeper that mesosctl did not install runs here: {process.unit or 'no service'}, process "
+                f"{process.pid}, port {process.port or 'unknown'}, data in {process.data_dir or 'an unknown place'}",
+                "give the role zookeeper to another host. To take this server over, set zookeeper.client_port, "
+                "zookeeper.data_dir and zookeeper.user to its values",
             )
+            return
+    if not server.ours and zookeeper_place.present(cluster, facts) is not None:
+        yield Refusal(
+            "zookeeper-foreign",
+            host.name,
+            f"a ZooKeeper that mesosctl did not install is set up here, with its data in {server.data_dir}",
+            "give the role zookeeper to another host; to use its data for this cluster, accept this: they are kept",
+            may_be_accepted=True,
+        )
 
 
 def _in_place(cluster: Cluster, facts: Facts, process: ZooKeeperProcess) -> bool:
@@ -100,11 +79,6 @@ def _declared(cluster: Cluster) -> list[str]:
 
 def _key(cluster: Cluster, path: str) -> str:
     return "zookeeper.data_dir" if path == cluster.zookeeper.data_dir else "zookeeper.data_log_dir"
-
-
-def _made_here(its: ZooKeeperFacts, path: str) -> bool:
-    """Whether mesosctl made a directory or the server in it; after a reset only its notes on the host say so."""
-    return not its.records.isdisjoint((path, f"{path}/myid"))
 
 
 def _unread(host: Host, its: ZooKeeperFacts) -> Iterator[Refusal]:

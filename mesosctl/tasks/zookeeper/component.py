@@ -19,10 +19,11 @@ from mesosctl.report import HostFailure
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.component import Component, Folders
+from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked, majority, members
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
+from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 
 NO_SESSION = "no-session"
 
@@ -175,6 +176,7 @@ COMPONENT = Component(
     stage="zookeeper",
     group="zookeeper",
     folders=_folders,
+    entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,
     log=service.log_file,

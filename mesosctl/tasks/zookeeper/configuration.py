@@ -18,6 +18,7 @@ from mesosctl.tasks.common import bracketed
 from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import class_path
+from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 from mesosctl.templates import render
 
 TITLE = "ZooKeeper"
@@ -80,9 +81,18 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     # Files of another user change their owner while the server is stopped.
     user = zookeeper.user if present is None else zookeeper_place.owner(facts) or zookeeper.user
 
+    log_dir = zookeeper.data_log_dir or zookeeper.data_dir
+    keys = {zookeeper.log_dir: "log_dir", log_dir: "data_log_dir", zookeeper.data_dir: "data_dir"}
+
     def folder(path: str) -> Directory:
-        owner = user if path in (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir) else ""
-        return Directory(path=path, mode="0750", owner=owner or zookeeper.user, group=owner or zookeeper.user)
+        in_use = path in (facts.zookeeper.data_dir, facts.zookeeper.log_dir, zookeeper.log_dir)
+        owner = user if in_use else zookeeper.user
+        entries: tuple[str, ...] = DATA_ENTRIES if path in (zookeeper.data_dir, log_dir) else ()
+        entries += LOG_ENTRIES if path == zookeeper.log_dir else ()
+        key = f"zookeeper.{keys[path]}"
+        return Directory(
+            path=path, mode="0750", owner=owner, group=owner, service="zookeeper", key=key, entries=entries
+        )
 
     service = (UNIT, "0644") if facts.init == "systemd" else (SCRIPT, "0755")
     return [

@@ -7,8 +7,8 @@
 # server was started meanwhile. A directory to which files are copied has a note `.mesosctl-KIND` that says from where.
 #
 # The head sets conf (directory of zoo.cfg), from_data, from_log, to_data and to_log (directories of snapshots and
-# transaction log), logs (directory of the text logs), user, id (for myid) and manager. The functions keep, record, forget,
-# ascend, label and control are the prelude's.
+# transaction log), logs (directory of the text logs), data_entries and log_entries (what the server writes there),
+# former_user, user, id (for myid) and manager. Functions without the prefix zk_ are the prelude's.
 
 # zk_files KIND DIRECTORY ACTION…: find on the files of a kind: `log`, the transaction log, or `rest`.
 zk_files() {
@@ -68,6 +68,7 @@ zk_tidy() {
 			forget 0 "created $_from/myid"
 		fi
 		ascend 0 "$_from/version-2"
+		[ -d "$_from/version-2" ] || [ "$_from" = "$logs" ] || forget 0 "adopted $_from"
 	fi
 	rm -f "$_note"
 }
@@ -111,11 +112,29 @@ zk_moved() {
 	done
 }
 
-zk_own() {
+# zk_may_own DIRECTORY: whether the directory itself may go to the user. A shared one does only if the server had it.
+zk_may_own() {
+	! is_shared "$1" "$data_entries $log_entries" || { [ "$former_user" != root ] && [ "$(stat -L -c %U "$1")" = "$former_user" ]; }
+}
+
+# zk_usable: refuses a shared directory that the user cannot enter, while the server still runs.
+zk_usable() {
 	for _directory in "$to_data" "$to_log"; do
-		chown "$user:$user" "$_directory" && { [ ! -d "$_directory/version-2" ] || chown -R "$user:$user" "$_directory/version-2/"; } || return
+		if ! zk_may_own "$_directory" && ! su -s /bin/sh "$user" -c "test -x $_directory"; then
+			echo "$_directory is shared with others, and the user $user may not enter it: nothing was moved"
+			return 1
+		fi
 	done
-	[ ! -d "$logs" ] || chown -R "$user:$user" "$logs/"
+}
+
+zk_give() { if [ -d "$1" ]; then chown -R "$user:$user" "$1/"; else chown -h "$user:$user" "$1"; fi; }
+
+zk_own() {
+	for _directory in "$to_data" "$to_log" "$logs"; do
+		[ ! -d "$_directory" ] || ! zk_may_own "$_directory" || chown "$user:$user" "$_directory" || return
+	done
+	own_entries "$to_data" version-2/ zk_give && own_entries "$to_log" version-2/ zk_give &&
+		own_entries "$logs" "$log_entries" zk_give
 }
 
 zk_identify() {
@@ -130,7 +149,7 @@ zk_move() {
 		zk_discard log "$from_data" && zk_discard rest "$from_log" || return
 	fi
 	[ -e "$conf/zoo.cfg.next" ] || return 0
-	zk_free rest "$from_data" "$to_data" && zk_free log "$from_log" "$to_log" && zk_stop &&
+	zk_free rest "$from_data" "$to_data" && zk_free log "$from_log" "$to_log" && zk_usable && zk_stop &&
 		zk_copy rest "$from_data" "$to_data" && zk_copy log "$from_log" "$to_log" && zk_own && zk_identify &&
 		mv -f "$conf/zoo.cfg.next" "$conf/zoo.cfg" && sync "$conf" || return
 	forget 0 "created $conf/zoo.cfg.next"

@@ -16,6 +16,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
+DATA_ENTRIES = ("version-2/", "myid", "zookeeper_server.pid", ".mesosctl-log", ".mesosctl-rest")
+LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zookeeper.out", "zookeeper-*.out")
+
 
 def declared(cluster: Cluster) -> dict[str, str]:
     """The declared place of the servers, as settings of zoo.cfg."""
@@ -72,6 +75,9 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
         "to_data": zookeeper.data_dir,
         "to_log": zookeeper.data_log_dir or zookeeper.data_dir,
         "logs": zookeeper.log_dir,
+        "data_entries": " ".join(DATA_ENTRIES),
+        "log_entries": " ".join(LOG_ENTRIES),
+        "former_user": owner(facts),
         "user": zookeeper.user,
         "id": str(host.zookeeper_id),
         "manager": facts.init,

@@ -1,0 +1,104 @@
+# Directories, and which of their entries a service has written. A part of the prelude: see prelude.sh.
+#
+# ENTRIES are the patterns of `Directory.entries`, separated by blanks. The manifest has `created PATH` for a directory
+# that was made here, and `adopted PATH` for one that existed when a service got it. The head of the program may set
+# managed, the directories of all services in it.
+
+# own_entries DIRECTORY ENTRIES COMMAND: calls the command with each path that the service has written.
+own_entries() {
+	_patterns="$2 "
+	while [ -n "$_patterns" ]; do
+		_pattern=${_patterns%% *} _patterns=${_patterns#* }
+		for _entry in "$1"/${_pattern%+*}; do
+			case $_pattern in
+			*+*) [ -e "$_entry${_pattern#*+}" ] ;;
+			*/) [ -d "$_entry" ] ;;
+			*) [ -L "$_entry" ] || [ -f "$_entry" ] ;;
+			esac || continue
+			"$3" "${_entry%/}" "$1" || return
+		done
+	done
+}
+
+# sort_entries DIRECTORY ENTRIES: sets names, each followed by a slash: own_names of what the service has written,
+# kept_names of what mesosctl manages besides, and other_names of at most ten others.
+sort_entries() {
+	own_names= kept_names= other_names= _count=0
+	own_entries "$1" "$2" add_own_name
+	for _entry in "$1"/* "$1"/.[!.]* "$1"/..?*; do
+		[ -e "$_entry" ] || [ -L "$_entry" ] || continue
+		_base=${_entry##*/}
+		case $_base in lost+found | .mesosctl-* | .*.mesosctl-new) continue ;; esac
+		case /$own_names in *"/$_base/"*) continue ;; esac
+		case " ${managed-} $nl$manifest$nl" in
+		*" $_entry"[" /$nl"]*) kept_names=$kept_names$_base/ ;;
+		*) other_names=$other_names$_base/ _count=$((_count + 1)) ;;
+		esac
+		[ $_count -lt 10 ] || break
+	done
+}
+
+add_own_name() {
+	_base=${1#"$2"/} _base=${_base%%/*}
+	case /$own_names in *"/$_base/"*) ;; *) own_names=$own_names$_base/ ;; esac
+}
+
+# has_own_entries DIRECTORY ENTRIES
+has_own_entries() { ! own_entries "$1" "$2" false; }
+
+# delete_entry PATH DIRECTORY: for own_entries. The folder between the two goes with its last entry.
+delete_entry() {
+	find "$1" -xdev -delete || return
+	[ "${1%/*}" = "$2" ] || rmdir "${1%/*}" 2>/dev/null || :
+}
+
+# is_ours DIRECTORY: whether the manifest has it.
+is_ours() { recorded "created $1" || recorded "adopted $1"; }
+
+# is_shared DIRECTORY ENTRIES: whether it was not made here and has files of others, who may need its mode and owner.
+is_shared() { [ -n "$2" ] && ! recorded "created $1" && sort_entries "$1" "$2" && [ -n "$other_names" ]; }
+
+# put_directory INDEX MODE OWNER PATH NOTIFY ENTRIES
+put_directory() {
+	if [ -d "$4" ]; then
+		[ -z "$6" ] || [ "$w" = 0 ] || is_ours "$4" || record "adopted $4" || unwritten "$1" $S/manifest
+		if same "$2" "$3" "$4"; then say "$1" ok; return; fi
+		if is_shared "$4" "$6"; then say "$1" ok "shared with others: mode and owner are kept"; return; fi
+		_why="mode and owner $(stat -L -c '%a %U:%G' "$4") become $2 $3"
+	else
+		[ ! -e "$4" ] || fail "$1" "$4 exists and is no directory"
+		_why=create
+	fi
+	notify "$1" "$5"
+	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
+	if [ "$_why" = create ]; then
+		_out=$(parents "$4/" 2>&1) || fail "$1" "cannot create" "$_out"
+		open_state
+	fi
+	_out=$({ chown "$3" "$4" && chmod "$2" "$4"; } 2>&1) || fail "$1" "cannot set mode and owner" "$_out"
+	say "$1" changed "$_why"
+}
+
+# undirectory INDEX PATH ENTRIES: removes a directory that was created here, if it is empty. One that has nothing of
+# ours left is no longer ours.
+undirectory() {
+	if ! is_ours "$2"; then say "$1" ok; return; fi
+	if [ -d "$2" ] && recorded "created $2"; then
+		if [ "$w" = 0 ]; then say "$1" pending "remove if empty"; return; fi
+		if rmdir "$2" 2>/dev/null; then
+			forget "$1" "created $2"
+			forget "$1" "adopted $2"
+			ascend "$1" "$2"
+			say "$1" changed remove
+			return
+		fi
+	fi
+	if [ "$w" = 0 ]; then say "$1" ok; return; fi
+	sort_entries "$2" "$3"
+	recorded "created $2" || kept_names= # one that was created may still go with the last of them
+	if [ -n "$own_names$kept_names" ] || { [ -z "$3" ] && [ -d "$2" ]; }; then say "$1" ok "kept: not empty"; return; fi
+	[ -z "$other_names" ] || say "$1" note "$2 was kept, because it has files that the cluster did not write"
+	forget "$1" "created $2"
+	forget "$1" "adopted $2"
+	say "$1" ok
+}

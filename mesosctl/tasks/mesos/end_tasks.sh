@@ -1,0 +1,45 @@
+# shellcheck shell=sh disable=SC2154,SC3013
+# Stops an agent for good, with its tasks. They outlive an agent that merely stops. The head sets manager and work_dir
+# (empty if it is unknown). The functions unit and control are the prelude's.
+
+# task_processes: the processes in the agent's sandboxes. An agent in a container may have the same paths.
+task_processes() {
+	[ -n "$work_dir" ] || return 0
+	for _pid in $(grep -lszF -e "MESOS_DIRECTORY=$work_dir/slaves/" /proc/[0-9]*/environ | tr -dc '0-9\n'); do
+		[ ! "/proc/$_pid/root" -ef / ] || echo "$_pid"
+	done
+}
+
+# task_containers: the running Docker containers of the bundled agent.
+task_containers() {
+	[ -z "$work_dir" ] || timeout 20 docker ps --quiet --filter "label=mesos.agent.work_dir=$work_dir" 2>/dev/null
+}
+
+agent_has_work() {
+	unit mesos-agent "$manager"
+	[ -n "$active$(task_processes)$(task_containers)" ]
+}
+
+# end_agent: on SIGUSR1 a running agent ends its tasks in good order. What is left then is killed.
+end_agent() {
+	if [ "$manager" = systemd ]; then
+		_agent=$(systemctl show -p MainPID --value mesos-agent.service)
+	else
+		_agent=$(/etc/init.d/mesos-agent status | sed -n 's/.* runs as process \([0-9]*\).*/\1/p')
+	fi
+	if [ "${_agent:-0}" -gt 1 ] && kill -s USR1 "$_agent"; then
+		for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 "$_agent" 2>/dev/null || break; sleep 1; done
+	fi
+	unit mesos-agent "$manager"
+	[ -z "$loaded" ] || control "$manager" stop mesos-agent || return
+	for _container in $(task_containers); do docker rm --force "$_container" >/dev/null || return; done
+	for _ in 1 2 3 4 5 6 7 8 9 10; do
+		_left=$(task_processes)
+		[ -n "$_left" ] || return 0
+		# shellcheck disable=SC2086 # several processes
+		kill -s KILL $_left 2>/dev/null
+		sleep 0.5
+	done
+	echo "processes of tasks do not end: $_left"
+	return 1
+}

@@ -1,0 +1,93 @@
+"""Refuses to take a unit, configuration file, directory or port that is neither ours by record nor free."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
+from mesosctl.tasks.refusal import SHOWN, Refusal, some
+
+FOREIGN_IDS = {
+    "zookeeper": "zookeeper-foreign",
+    "mesos-master": "mesos-foreign",
+    "mesos-agent": "mesos-foreign",
+    "marathon": "mesos-foreign",
+    "": "service-foreign",
+}
+"""The id of the refusal by service, and that of all other services."""
+
+
+def refusals(facts: Mapping[str, Facts], earlier: Iterable[Refusal]) -> Iterator[Refusal]:
+    """Hosts with the same occupants share a refusal. Nothing is offered for acceptance where one of the `earlier`
+    refusals, which know the program, has ruled that out."""
+    final = {(refusal.id, refusal.where) for refusal in earlier if not refusal.may_be_accepted}
+    hosts: dict[Refusal, list[str]] = {}
+    for name, host_facts in facts.items():
+        for refusal in _of_host(host_facts.ownership.occupants):
+            if (refusal.id, name) not in final:
+                hosts.setdefault(refusal, []).append(name)
+    return (replace(refusal, where=some(names, "hosts")) for refusal, names in hosts.items())
+
+
+def _of_host(occupants: Sequence[Occupant]) -> Iterator[Refusal]:
+    taken_over: dict[str, list[str]] = {}
+    for occupant in occupants:
+        parts = taken_over.setdefault(occupant.service, [])
+        match occupant:
+            case ForeignFile():
+                parts.append(occupant.path)
+            case ForeignListener(is_replaceable=True):
+                parts.append(f"the server on port {occupant.port} ({occupant.holder})")
+            case ForeignListener():
+                yield _port_in_use(occupant)
+            case ForeignDirectory():
+                if occupant.data:
+                    parts.append(f"the content of {occupant.path} ({_names(occupant.data)})")
+                if occupant.others:
+                    yield _shared(occupant)
+    for service, parts in taken_over.items():
+        if parts:
+            yield Refusal(
+                _id(service),
+                "",
+                f"the service {service} would take over what mesosctl did not install: {', '.join(parts)}",
+                "use another host, or remove these; to take them over, accept this: data and tasks are kept, and "
+                "`mesosctl reset` restores the files",
+                may_be_accepted=True,
+            )
+
+
+def _port_in_use(listener: ForeignListener) -> Refusal:
+    return Refusal(
+        "port-foreign",
+        "",
+        f"the service {listener.service} needs port {listener.port}, which is in use by {listener.holder}",
+        f"stop that program, or change {listener.key}; accept this only if the two listen on different addresses",
+        may_be_accepted=True,
+    )
+
+
+def _shared(directory: ForeignDirectory) -> Refusal:
+    """Mode and owner of such a directory are never changed, so the service must be able to use it as it is."""
+    is_usable = directory.is_writable or bool(directory.data)
+    fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"
+    return Refusal(
+        _id(directory.service),
+        "",
+        f"{directory.path} has files that the service {directory.service} did not write: {_names(directory.others)}",
+        f"{fix}; to share it, accept this: those files are never touched"
+        if is_usable
+        else f"{fix}. It cannot be shared, because the service's user may not write there",
+        may_be_accepted=is_usable,
+    )
+
+
+def _id(service: str) -> str:
+    return FOREIGN_IDS.get(service, FOREIGN_IDS[""])
+
+
+def _names(names: Sequence[str]) -> str:
+    printable = [name if name.isprintable() else repr(name) for name in names[:SHOWN]]
+    return ", ".join(printable) + (" …" if len(names) > SHOWN else "")
