@@ -11,6 +11,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab, Release
+from tests import bystanders
 
 try:
     import hypothesis
@@ -70,12 +71,21 @@ def state_home(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
         yield
 
 
+@pytest.fixture(autouse=True)
+def _bystanders_are_untouched(request: pytest.FixtureRequest) -> Iterator[None]:
+    yield
+    if request.node.get_closest_marker("hosts"):
+        bystanders.assert_untouched()
+
+
 @contextmanager
 def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release = Release.BOOKWORM) -> Iterator[Lab]:
-    """A lab that goes away when the block ends. A small machine cannot carry the labs of all tests at once."""
+    """A lab with bystanders that goes away when the block ends. A small machine cannot carry all labs at once."""
     full_name = f"t{os.getpid()}-{name}"
     try:
-        yield lab.up(full_name, hosts, kind, release=release)
+        made = lab.up(full_name, hosts, kind, release=release)
+        with bystanders.living_on(made):
+            yield made
     finally:
         lab.down(full_name)
 

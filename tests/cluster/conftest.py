@@ -22,6 +22,7 @@ from kazoo.retry import KazooRetry
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
+from tests import bystanders
 from tests.conftest import temporary_lab
 
 PASSWORD = "p@ss: /%&<'\"$ ü"
@@ -51,15 +52,16 @@ class Cluster:
 
     def mesosctl(self, *arguments: str, expect: int = 0, timeout: float = 900) -> subprocess.CompletedProcess[str]:
         """Run a command on this cluster; `expect` is the exit code that it must end with."""
-        done = subprocess.run(
-            [sys.executable, "-m", "mesosctl", *arguments],
-            env=self.environment(),
-            cwd=self.code,
-            capture_output=True,
-            text=True,
-            timeout=timeout,
-            stdin=subprocess.DEVNULL,
-        )
+        with bystanders.inside_directories(self.lab, arguments):
+            done = subprocess.run(
+                [sys.executable, "-m", "mesosctl", *arguments],
+                env=self.environment(),
+                cwd=self.code,
+                capture_output=True,
+                text=True,
+                timeout=timeout,
+                stdin=subprocess.DEVNULL,
+            )
         summary = done.stdout.partition("\n\n")[2] or done.stdout  # after the progress
         told = f"{summary}\n{done.stderr}".strip()
         assert done.returncode == expect, f"mesosctl {' '.join(arguments)} ended with {done.returncode}:\n{told}"

@@ -10,6 +10,7 @@ from pathlib import Path
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab
+from tests import bystanders
 from tests.cluster.conftest import Cluster
 from tests.conftest import LabFactory
 
@@ -22,6 +23,7 @@ def cluster_of(
     made = make_lab(name, len(roles), kind)
     try:
         yield cluster_on(made, roles, folder / "inventory.yaml")
+        bystanders.assert_untouched()
     finally:
         lab.down(made.name)
 

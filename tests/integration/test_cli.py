@@ -18,6 +18,7 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
+from tests import bystanders
 from tests.conftest import LabFactory
 
 DIGESTS = (
@@ -54,8 +55,9 @@ class Site:
 
     def mesosctl(self, *arguments: str, expect: int = 0) -> subprocess.CompletedProcess[str]:
         pipe = subprocess.PIPE
-        process = self.start(*arguments, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
-        out, errors = process.communicate(timeout=300)
+        with bystanders.inside_directories(self.lab, arguments):
+            process = self.start(*arguments, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
+            out, errors = process.communicate(timeout=300)
         assert process.returncode == expect, f"exit {process.returncode}\n{out}\n{errors}"
         return subprocess.CompletedProcess(arguments, process.returncode, out, errors)
 
@@ -120,6 +122,21 @@ def test_bootstrap_and_reset_leave_the_host_as_it_was(site: Site) -> None:
     assert site.sh("ls /var/lib/zookeeper/version-2")
     site.mesosctl("reset", "--data", "--yes-really", site.lab.name)
     assert site.sh(DIGESTS) == before
+
+
+def test_a_unit_port_and_directory_of_others_are_refused_by_name(site: Site) -> None:
+    unit = "/etc/systemd/system/marathon.service"
+    server = "[Service]\\nPrivateTmp=yes\\nExecStart=/usr/bin/socat TCP-LISTEN:5050,reuseaddr,fork /dev/null\\n"
+    site.sh(f"printf '{server}' >{unit}; systemctl start marathon; mkdir -p /srv/shared/postgres")
+    try:
+        site.sh("timeout 60 sh -c 'until ss -ltn | grep -q :5050; do sleep 0.1; done'")
+        site.edit(lambda document: document.update(zookeeper={"data_dir": "/srv/shared"}))
+        refused = site.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
+    finally:
+        site.sh(f"systemctl stop marathon; rm -r {unit} /srv/shared; systemctl daemon-reload")
+    assert f"{unit} [mesos-foreign]" in refused
+    assert "port 5050, which is in use by socat of marathon.service [port-foreign]" in refused
+    assert "/srv/shared has files that the service zookeeper did not write: postgres [zookeeper-foreign]" in refused
 
 
 def test_ctrl_c_stops_cleanly_and_the_next_run_completes(site: Site) -> None:
