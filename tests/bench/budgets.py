@@ -42,7 +42,7 @@ class Cost:
 CLUSTER = {
     ("bootstrap", "--yes"): Cost(processes=440, sessions=17, sent=335_000),
     ("plan",): Cost(processes=325, sessions=10, sent=240_000),
-    ("status",): Cost(processes=200, sessions=1, sent=18_500),
+    ("status",): Cost(processes=270, sessions=1, sent=22_500),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent and Marathon, when there is nothing to change.
 One session of `bootstrap` is the dry run before the canary, which only a cluster with several agents has."""

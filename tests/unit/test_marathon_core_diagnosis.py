@@ -12,6 +12,8 @@ from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS, Diagnosis
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from tests.unit import test_marathon_pods as pods
+from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
 from tests.unit.test_marathon_residency import Site, database
 
@@ -210,3 +212,29 @@ def test_checks_go_to_the_address_of_the_agent(ip: str | None, asked: str) -> No
     world.answer(200)
     (readiness,) = world.effects.probes
     assert (health.host, readiness.host) == (asked, asked)
+
+
+def test_a_pod_counts_one_crash_for_all_its_containers() -> None:
+    site = pods.Site()
+    site.put_pod(pods.shop())
+    web, log = (task.task_id.value for task in site.offer())
+    for task in (web, log):
+        site.status(task)
+    crash(site, log)
+    site.status(web, TaskState.TASK_KILLED)
+    failing = diagnosis(site).failing
+    assert failing
+    assert (diagnosis(site).kind, failing.crashes, failing.exit_status, failing.task_id) == ("pod", 1, 3, log)
+
+
+@api_test
+async def test_every_route_has_the_same_diagnosis(api: Api) -> None:
+    await api("POST", "/v2/apps", APP)
+    await api("POST", "/v2/pods", pods.shop())
+    app, pod = (await api("GET", "/v2/diagnoses")).json["diagnoses"]
+    assert (app["id"], pod["id"], pod["kind"]) == ("/a", "/shop", "pod")
+    assert "diagnosis" not in (await api("GET", "/v2/apps/a")).json["app"]
+    assert (await api("GET", "/v2/apps/a?embed=app.diagnosis")).json["app"]["diagnosis"]["status"] == app["status"]
+    assert (await api("GET", "/v2/pods/shop::status")).json["diagnosis"]["status"] == pod["status"]
+    assert (await api("GET", "/v2/diagnoses?status=failing")).json == {"diagnoses": []}
+    assert (await api("GET", "/v2/diagnoses?status=sad")).status == 422

@@ -123,9 +123,17 @@ def test_a_service_that_runs_but_cannot_work_is_not_green(host, works, fault, ca
     assert [each.id for each in diagnose(CLUSTER, {}, (), status)] == [cause]
 
 
-@pytest.mark.parametrize(("nodes", "in_use"), [(5, False), (12, True)])
-def test_an_empty_ensemble_gets_no_session(nodes, in_use):
-    command = session.is_in_use(f"'Mode: leader\nNode count: {nodes}'")
+@pytest.mark.parametrize(
+    ("srvr", "in_use"),
+    [
+        ("Mode: leader\nNode count: 5", False),
+        ("Node count: 12\r\nProposal sizes: 1", True),
+        ("not serving", False),
+        ("", False),
+    ],
+)
+def test_an_empty_ensemble_gets_no_session(srvr, in_use):
+    command = f"said='{srvr}'; {session.is_in_use('said')}"
     assert (subprocess.run(["sh", "-c", command], check=False).returncode == 0) is in_use
 
 

@@ -95,7 +95,7 @@ class Ensemble:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    refuses = service.refuses_sessions(cluster, '"$_srvr"', tls_unless=f"{STATE_DIR}/dirty/zookeeper")
+    refuses = service.refuses_sessions(cluster, "_srvr", tls_unless=f"{STATE_DIR}/dirty/zookeeper")
     return f"""\
 _srvr=$({service.srvr(cluster)} | tr -d '\\r')
 printf '%s\\n' "$_srvr" | sed "s/^/$n srvr /"

@@ -62,15 +62,16 @@ def answer(cluster: Cluster, word: str) -> str:
     return f"timeout 5 bash -c {sh('; '.join([f'port={cluster.zookeeper.client_port}', *_PLACE, connect]))} 2>/dev/null"
 
 
-def refuses_sessions(cluster: Cluster, srvr_answer: str, *, tls_unless: str = "") -> str:
-    """A sh command that succeeds if the host's server reports a mode in that answer, but opens no session.
+def refuses_sessions(cluster: Cluster, variable: str, *, tls_unless: str = "") -> str:
+    """A sh command that succeeds if the host's server has answered `srvr`, but opens no session.
 
+    `variable` holds that answer.
     `tls_unless`: a file whose existence means that the server may not have read its zoo.cfg yet.
     """
     tls = f"tls=; ! grep -qs '^ssl.keyStore.location={KEYSTORE}$' {CONF}/zoo.cfg || tls=1"
     place = "; ".join((f"port={cluster.zookeeper.client_port}", *_PLACE, tls))
     place += f"; [ ! -e {sh(tls_unless)} ] || tls=" if tls_unless else ""
-    return f"{{ {session.is_in_use(srvr_answer)} && ! {session.opens(place)}; }}"
+    return f"{{ {session.is_in_use(variable)} && ! {session.opens(place)}; }}"
 
 
 def _ready(cluster: Cluster, host: Host) -> str:
@@ -79,7 +80,7 @@ def _ready(cluster: Cluster, host: Host) -> str:
     Of two servers neither works without the other. If a single server gets a second one, that one starts first, and has
     to wait until the first one, which still serves alone, is restarted with the new configuration.
     """
-    refuses = refuses_sessions(cluster, '"$_srvr"')
+    refuses = refuses_sessions(cluster, "_srvr")
     ready = f"""{{ _srvr=$({srvr(cluster)}); printf '%s\\n' "$_srvr" | grep -q '^Mode: ' && ! {refuses}; }}"""
     others = [other for other in cluster.with_role(Role.ZOOKEEPER) if other is not host]
     if len(others) != 1:

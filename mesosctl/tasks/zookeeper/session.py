@@ -44,6 +44,7 @@ def opens(place: str) -> str:
     return f"timeout {_SECONDS} bash -c {sh('; '.join((place, *_OPEN)))} 2>/dev/null"
 
 
-def is_in_use(srvr: str) -> str:
-    """A sh command that succeeds if the answer to `srvr` in this word of sh counts nodes of clients."""
-    return f"""printf '%s\\n' {srvr} | awk '/^Node count: / {{ used = $3 > {EMPTY_NODES} }} END {{ exit !used }}'"""
+def is_in_use(variable: str) -> str:
+    """A sh command that succeeds if the answer to `srvr` in this variable counts nodes of clients."""
+    count = f"_nodes=${{{variable}##*Node count: }}"
+    return f'{{ {count}; [ "${{_nodes%%[!0-9]*}}" -gt {EMPTY_NODES} ] 2>/dev/null; }}'
