@@ -38,7 +38,11 @@ def cluster_on(made: Lab, roles: dict[str, str], inventory: Path) -> Cluster:
 
 def initialized(made: Lab, roles: dict[str, str], inventory: Path, *options: str) -> Cluster:
     """These hosts of a lab in the inventory that `mesosctl init` writes, which is secured unless `options` say no."""
-    cluster = Cluster(made, inventory)
+    return initialize(Cluster(made, inventory), roles, *options)
+
+
+def initialize(cluster: Cluster, roles: dict[str, str], *options: str) -> Cluster:
+    made, inventory = cluster.lab, cluster.inventory
     hosts = [f"{name}={made.host(name).address}" for name in roles]
     cluster.mesosctl("init", "--name", made.name, "--output", str(inventory), *options, *hosts)
     cluster.edit(lambda document: document["ssh"].update(key=str(made.key)))

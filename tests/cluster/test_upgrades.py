@@ -14,7 +14,8 @@ import pytest
 from mesosctl import __version__
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.labs import initialized, released
+from tests.cluster.conftest import Cluster
+from tests.cluster.labs import initialize, released
 from tests.cluster.workload import VOLUMES, WEB, Workload
 
 LAST_RELEASE = "af0853b"
@@ -26,13 +27,13 @@ TRUSTED = "cat /etc/zookeeper/conf/truststore.pem"
 @pytest.fixture(scope="module")
 def cluster(make_lab, tmp_path_factory):
     inventory = tmp_path_factory.mktemp("upgrades") / "inventory.yaml"
-    return initialized(make_lab("upgrades", 3, ImageKind.BAKED), ROLES, inventory, "--open")
+    return Cluster(make_lab("upgrades", 3, ImageKind.BAKED), inventory)
 
 
 @pytest.fixture(scope="module")
 def previous(cluster):
     """The cluster, operated with the last release, which has set it up."""
-    previous = released(cluster, LAST_RELEASE, cluster.inventory.parent)
+    previous = initialize(released(cluster, LAST_RELEASE, cluster.inventory.parent), ROLES, "--open")
     previous.edit(lambda document: document.update(marathon=VOLUMES))
     previous.mesosctl("bootstrap", "--yes")
     previous.mesosctl("start-cluster")
