@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from mesosctl.apps.client import MarathonClient
     from mesosctl.apps.master import Master
+    from mesosctl.apps.trash import Trash
     from mesosctl.model import Cluster
     from mesosctl.transport.http import HttpServer, Login
     from mesosctl.transport.ssh import Forwarder
@@ -63,6 +64,17 @@ class ClusterApis:
 
         login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
         return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+
+    def trash(self) -> Trash:
+        """The agents of the inventory's cluster, for their volumes."""
+        from mesosctl.apps import endpoints
+        from mesosctl.apps.trash import Trash
+        from mesosctl.model import Role
+
+        assert self.cluster
+        login = endpoints.login(self.cluster, Role.AGENT)
+        _ = self._forwarder  # created now, because several threads will connect
+        return Trash(self.cluster, lambda url: self._server(url, login))
 
     def close(self) -> None:
         """End the connections over SSH."""

@@ -28,6 +28,10 @@ _MARATHON_TASK = re.compile(rf"(.+?)\.(?:instance-|marathon-)?{_UUID}(?:\..+)?")
 _MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}")
 
 
+class NotFoundOnAgent(MesosctlError):
+    """The agent has no such route, volume or entry."""
+
+
 @dataclass(frozen=True, slots=True)
 class Volume:
     """A persistent volume."""
@@ -92,9 +96,8 @@ def agent_json(server: HttpServer, host: str, method: str, path: str, body: obje
     if answer.status != 200:
         reason = answer.body[:500].decode(errors="replace").strip() or f"status {answer.status}"
         fix = "does this machine have the cluster's passwords? mesosctl state import brings them"
-        raise MesosctlError(
-            f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None
-        )
+        error = NotFoundOnAgent if answer.status == 404 else MesosctlError
+        raise error(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
     try:
         document = answer.json
     except ValueError:
@@ -119,6 +122,11 @@ def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
 def app_of_volume(persistence_id: str) -> str:
     """The app or pod in a persistence id of Marathon, `shop_db#data#UUID`; "" for any other id."""
     return _app(_MARATHON_VOLUME.fullmatch(persistence_id))
+
+
+def app_of_task(task_id: str) -> str:
+    """The app or pod in a task id of Marathon; "" for any other id."""
+    return _app(_MARATHON_TASK.fullmatch(task_id))
 
 
 def _app(match: re.Match[str] | None) -> str:
@@ -148,5 +156,5 @@ def _tasks(host: str, state: Json) -> Iterator[Task]:
     for framework in state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
             for task in (*(executor.get("tasks") or ()), *(executor.get("queued_tasks") or ())):
-                app = _app(_MARATHON_TASK.fullmatch(task["id"]))
+                app = app_of_task(task["id"])
                 yield Task(host, app, task["id"], framework.get("name") or framework["id"], framework["id"])

@@ -53,6 +53,7 @@ COMMANDS: dict[str, tuple[str, str]] = {
     "remove": ("remove:remove", "Take a host out of the cluster for good."),
     "replace": ("remove:replace", "Let a new host take the place of another one."),
     "app": ("app:app", "Run, show, change and remove apps on Marathon."),
+    "volume": ("volume:volume", "List persistent volumes, and restore or purge destroyed ones."),
     "backup": ("backup:backup", "Save the cluster's data, keys and inventory in one encrypted file."),
     "restore": ("backup:restore", "Put the apps and settings of a backup into a cluster."),
     "verify": ("verify:verify", "Run acceptance checks on the hosts and the cluster."),
@@ -73,7 +74,7 @@ HINTS = {
 }
 """Words that could mean several commands."""
 
-DESTRUCTIVE = ("reset", "destroy", "revoke", "down", "remove", "replace")
+DESTRUCTIVE = ("reset", "destroy", "revoke", "down", "remove", "replace", "purge")
 """Commands, also of groups, that are never suggested for a mistyped one."""
 
 

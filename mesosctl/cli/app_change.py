@@ -344,7 +344,7 @@ def update(
     return ExitCode.OK
 
 
-@click.command()
+@click.command(short_help="Destroy apps: stop their instances and delete their definitions.")
 @outcome.documented("app destroy")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
 @click.option("-g", "--group", is_flag=True, help="The ids are groups: destroy all their apps.")
@@ -356,18 +356,25 @@ def update(
 def destroy(
     ids: tuple[str, ...], group: bool, dry_run: bool, yes: bool, force: bool, follow: Follow, site: Site
 ) -> ExitCode:
-    """Destroy apps: stop their instances and delete their definitions."""
+    """Destroy apps: stop their instances and delete their definitions.
+
+    Lists their tasks and persistent volumes first. Agents with a trash keep the volumes for `mesosctl volume restore`.
+    """
     from mesosctl.apps.client import absolute
     from mesosctl.apps.definition import apps_of
 
     marathon = site.marathon
     below: dict[str, list[str]] = {}
+    definitions: list[dict[str, Any]] = []
     for id in map(absolute, ids):
-        below[id] = [name for name, _ in apps_of(marathon.group(id))] if group else [str(marathon.app(id)["id"])]
+        apps = dict(apps_of(marathon.group(id))) if group else {str(app["id"]): app for app in [marathon.app(id)]}
+        below[id] = list(apps)
+        definitions += apps.values()
     names = [name for each in below.values() for name in each]
     outcome.note(apps=[], groups=list(below) if group else [])
     for name in names:
         follow.note(name, change="destroy")
+    _show_losses(site, definitions, list(below), group=group)
     if dry_run:
         for name in names or below:
             click.echo(f"{name} would be destroyed")
@@ -377,6 +384,21 @@ def destroy(
         deployment = (marathon.destroy_group if group else marathon.destroy)(id, force=force)
         follow.deployment(site, names, deployment, f"destroy {id}", DESTROYED)
     return ExitCode.OK
+
+
+def _show_losses(site: Site, apps: Sequence[dict[str, Any]], ids: Sequence[str], *, group: bool) -> None:
+    """List the tasks and volumes that end with these apps or groups."""
+    from mesosctl.apps.trash import has_volumes
+    from mesosctl.cli.holdings import holdings_document, release_lines, task_lines
+
+    if not site.cluster:
+        for app in filter(has_volumes, apps):
+            click.echo(f"  {app['id']}: its persistent volumes will be destroyed; with -i FILE they are listed")
+        return
+    holdings = site.trash().holdings_below(ids) if group else site.trash().holdings_of(apps)
+    outcome.note(**holdings_document(holdings))
+    for line in (*task_lines(task for agent in holdings for task in agent.tasks), *release_lines(holdings)):
+        click.echo(line)
 
 
 @click.command(short_help="Wait until apps are deployed.")

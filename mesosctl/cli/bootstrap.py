@@ -18,10 +18,11 @@ from mesosctl.cli.common import (
     inventory_option,
     run_options,
 )
+from mesosctl.cli.holdings import deletion_lines, task_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.operations.bootstrap import Bootstrap, BootstrapPlan
-from mesosctl.operations.reset import Reset
+from mesosctl.operations.reset import Reset, ResetPlan
 from mesosctl.report import Action, Status
 from mesosctl.text import host_list, versions_text
 
@@ -139,4 +140,12 @@ def reset(inventory: Path, data: bool, named: str | None, dry_run: bool, diff: b
     session.expect_question(answered=named is not None or dry_run, instead="--yes-really NAME, or --dry-run")
     if named not in (None, cluster):
         raise RefusedError(f"the cluster of {inventory} is {cluster}, not {named}; nothing was changed")
-    return session.apply(Reset(data=data), yes=named is not None, dry_run=dry_run, diff=diff)
+
+    def show(plan: ResetPlan) -> None:
+        session.show_changes(plan, diffs=diff or dry_run)
+        tasks = task_lines(task for agent in plan.holdings for task in agent.tasks)
+        if lines := [*tasks, *(deletion_lines(plan.holdings) if data else ())]:
+            click.echo("\n".join(["", "Tasks and persistent volumes", *lines]), err=options.for_programs)
+
+    done = session.perform(Reset(data=data), yes=named is not None, dry_run=dry_run, diff=diff, show=show)
+    return session.finish(done.report)

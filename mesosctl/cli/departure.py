@@ -11,12 +11,12 @@ from mesosctl.apps.drain_plan import Moves
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import connection_options
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
+from mesosctl.cli.holdings import deletion_lines, holdings_document, task_lines
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.model import Role
 from mesosctl.operations.drain import TIMEOUT
 from mesosctl.operations.remove import Departure, FinishDeparture
-from mesosctl.text import plural
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -75,8 +75,11 @@ def show_departure(plan: Departure, session: Session) -> None:
         show_moves(plan.moves)
     elif host.has(Role.AGENT) and not plan.force:
         click.echo(f"  the agent of {name} is not registered: tasks that still run there will be killed")
-    if plan.volumes:
-        click.echo(f"  {plural(plan.volumes, 'persistent volume')}: {click.style('deleted', fg='red')}")
+    elif host.has(Role.AGENT):
+        click.echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
+    outcome.note(**holdings_document(plan.holdings))
+    for line in (*task_lines(plan.unplanned_tasks), *deletion_lines(plan.holdings)):
+        click.echo(line)
     if host.has(Role.ZOOKEEPER):
         click.echo(f"  ZooKeeper: {name} will leave; then the members are {', '.join(plan.zookeeper_members)}")
     if plan.force:

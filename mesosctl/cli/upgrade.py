@@ -92,6 +92,11 @@ def rollback(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: Run
     def show(plan: RollbackPlan) -> None:
         for line in versions.way_back(plan.before, plan.former):
             session.say(line)
+        if agents := list(plan.former.without_trash):
+            session.warn(
+                f"{host_list(agents, 60)}: the previous version has no trash. Destroyed volumes will be deleted "
+                "immediately, and those in the trash will not expire (mesosctl volume list)"
+            )
         session.show_changes(plan, diffs=diff or dry_run)
 
     done = session.perform(Rollback(), yes=yes, dry_run=dry_run, diff=diff, show=show)

@@ -62,10 +62,12 @@ class MesosFacts:
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
     """Those of them that share an executor: tasks of pods, and of frameworks with their own executors."""
-    volumes: int = 0
-    """Persistent volumes of the agent."""
+    volume_paths: tuple[str, ...] = ()
+    """The persistent volumes in the agent's work_dir."""
     volume_roles: frozenset[str] = frozenset()
     """The roles that they are reserved for."""
+    trash_paths: tuple[str, ...] = ()
+    """The destroyed ones that it still keeps there."""
     present: Mapping[str, str] = field(default_factory=dict)
     """The runtime of the programs in the declared places that are not of a release by mesosctl, by program; "" for one
     that is missing."""
@@ -82,6 +84,10 @@ class MesosFacts:
     id and unit. Their service replaces them, and starts even if they have ended meanwhile."""
     packages: tuple[str, ...] = ()
     """The OS packages that mesosctl has installed, for whatever role."""
+
+    @property
+    def volumes(self) -> int:
+        return len(self.volume_paths)
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -110,8 +116,9 @@ def read(answer: PrintedValues) -> MesosFacts:
         masters=tuple(line.strip() for line in answer.all("mesos_address")),
         tasks=tuple(answer.all("mesos_task")),
         grouped=tuple(answer.all("mesos_grouped")),
-        volumes=len(answer.all("mesos_volume")),
+        volume_paths=tuple(answer.all("mesos_volume")),
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
+        trash_paths=tuple(answer.all("mesos_trashed")),
         present=dict(answer.pairs("mesos_present")),
         unread=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),
         installed=frozenset(names),

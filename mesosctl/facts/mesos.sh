@@ -180,6 +180,9 @@ for _program in mesos-master mesos-agent; do
 		for _path in "$_dir"/volumes/roles/*/*; do
 			[ ! -d "$_path" ] || note mesos_volume "$_path"
 		done
+		for _path in "$_dir"/volumes/trash/*; do
+			[ ! -d "$_path" ] || note mesos_trashed "$_path"
+		done
 	fi
 done
 # Links into a release of mesosctl's own runtime are removed when another distribution is declared.

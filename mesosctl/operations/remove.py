@@ -12,6 +12,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from mesosctl.apps.drain_plan import Moves
+from mesosctl.apps.trash import Holdings
+from mesosctl.apps.volumes import Task
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
@@ -20,6 +22,7 @@ from mesosctl.operations import reset, workflow
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
+from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.private_files import state_folder
@@ -39,7 +42,16 @@ class Departure(Plan):
     """Those that stay."""
     moves: Moves | None = None
     """None if the host has no agent that a master knows."""
-    volumes: int = 0
+    holdings: Sequence[Holdings] = ()
+    """What its agent holds; empty if it is not contacted."""
+
+    @property
+    def unplanned_tasks(self) -> list[Task]:
+        """Tasks on the host that the moves do not cover, because no master or Marathon knows them."""
+        apps = {move.app for move in self.moves.moves} if self.moves else set()
+        frameworks = self.moves.others if self.moves else ()
+        tasks = (task for agent in self.holdings for task in agent.tasks)
+        return [task for task in tasks if task.app not in apps and task.framework not in frameworks]
 
 
 @dataclass
@@ -119,7 +131,7 @@ def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
         run.gather()
     expect(run.report, AGAIN)
     agent = run.facts[plan.host.name].mesos
-    plan = replace(plan, volumes=agent.volumes)
+    plan = replace(plan, holdings=at_stake(context))
     try:
         with context.apis() as apis:
             is_registered = apis.master().find(plan.host) is not None

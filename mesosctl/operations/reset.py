@@ -16,6 +16,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from mesosctl import tasks
+from mesosctl.apps.trash import Holdings
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
@@ -24,6 +25,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import workflow
 from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
 from mesosctl.report import Report
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
@@ -47,6 +49,8 @@ KEY_KEPT = "the operator's key was kept, because there is no other way to log in
 class ResetPlan(Plan):
     keep_access: frozenset[str]
     """The hosts where the operator's key stays."""
+    holdings: Sequence[Holdings] = ()
+    """The tasks that will end, and the volumes."""
 
 
 @dataclass(kw_only=True)
@@ -61,7 +65,8 @@ class Reset(Operation[ResetPlan, Outcome]):
         plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
         if plan.report:
             _note_kept_keys(plan.report, kept)
-        return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept)
+        holdings = at_stake(context) if context.limit.stages is None else ()
+        return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
 
     def apply(self, plan: ResetPlan, context: Context) -> Outcome:
         report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)

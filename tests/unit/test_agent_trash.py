@@ -16,7 +16,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.trash import Entry, State
+from mesosctl.runtime.agent.trash import Entry, EntryState
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.authorization import Acls, parse_acls
@@ -89,10 +89,10 @@ class Host:
         self.checkpoint(id)
         self.write(id, files)
         self.checkpoint()
-        return self.keeper.trash.entries(State.KEPT)[-1]
+        return self.keeper.trash.entries(EntryState.KEPT)[-1]
 
     def trash(self) -> list[dict[str, str]]:
-        return [files_in(entry.path) for entry in self.keeper.trash.entries(State.KEPT)]
+        return [files_in(entry.path) for entry in self.keeper.trash.entries(EntryState.KEPT)]
 
     def sweep(self) -> None:
         asyncio.run(self.keeper.sweep())

@@ -27,7 +27,7 @@ READS = {
         "example",
     ),
     *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
-    *("status", "validate", "verify", "lab list"),
+    *("status", "validate", "verify", "lab list", "volume list"),
 }
 LOGINS = {"lab ssh", "ssh"}
 

@@ -270,7 +270,7 @@ def test_a_host_that_loses_the_role() -> None:
 def test_volumes_outlive_tasks() -> None:
     old = cluster(AGENT)
     made = replace(old, mesos=Mesos(agent=MesosAgent(work_dir="/srv/a")))
-    [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", volumes=2)})
+    [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", volume_paths=("/v/1", "/v/2"))})
     assert refusal.id == "agent-work-dir"
     assert "2 persistent volumes would be lost" in refusal.what
 

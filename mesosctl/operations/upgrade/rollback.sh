@@ -25,6 +25,11 @@ if [ -f "$S/former/paths" ]; then
 	if [ -L "$former_release" ] && [ ! -d "${release%/*}/$(readlink "$former_release")" ]; then
 		tell missing "${release%/*}/$(readlink "$former_release")"
 	fi
+	_trash='lib/mesosctl/lib/python*/site-packages/mesosctl/runtime/agent/trash.py'
+	# shellcheck disable=SC2086 # a pattern
+	if ls "$release"/$_trash >/dev/null 2>&1 && ! ls "${release%/*}/$(readlink "$former_release")"/$_trash >/dev/null 2>&1; then
+		tell without_trash yes
+	fi
 	while read -r _path _state _; do
 		case $_path in */zoo.cfg | */mesos-master-env.sh | */mesos-agent-env.sh | */start-marathon | */ca.pem | */truststore.pem) ;; *) continue ;; esac
 		_was=$S/former/files/$(printf %s "$_path" | tr / %)

@@ -18,7 +18,7 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, components, former_version
@@ -201,6 +201,8 @@ class Former:
     """The hosts whose upgrade is complete."""
     implicit: Collection[str] = ()
     """Those of them that `bootstrap` has upgraded. Nobody is expected to finalize that."""
+    without_trash: Collection[str] = ()
+    """The agents that keep destroyed volumes now, and whose previous version cannot."""
 
     def blocks(self, due: Collection[str]) -> bool:
         """Whether these hosts still keep the version before an earlier upgrade.
@@ -230,6 +232,11 @@ def former(run: Run) -> Former:
         obstacles=reasons,
         complete=[name for name, answer in answers.items() if answer.all("complete")],
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
+        without_trash=[
+            name
+            for name, answer in answers.items()
+            if answer.all("without_trash") and run.cluster.volume_retention and run.cluster.host(name).has(Role.AGENT)
+        ],
     )
 
 

@@ -1,6 +1,6 @@
 """Keeps the data of destroyed persistent volumes for a while, on the disk where they were.
 
-    WORK_DIR/volumes/trash/ID.STATE     the record of an entry; the suffix is its `State`
+    WORK_DIR/volumes/trash/ID.STATE     the record of an entry; the suffix is its `EntryState`
     DISK/volumes/trash/ID/              its data; DISK is the work directory, or the root of a PATH disk
     MOUNT/.trash-ID/                    its data, if the volume was a whole file system (a MOUNT disk)
 
@@ -41,7 +41,7 @@ TRASH = "volumes/trash"
 _INSIDE = ".trash-"
 
 
-class State(StrEnum):
+class EntryState(StrEnum):
     MOVING = "moving"
     """The volume is being destroyed. Some or all of its data are still in its directory."""
     KEPT = "kept"
@@ -66,7 +66,7 @@ class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
 class Entry:
     id: str
     record: TrashRecord
-    state: State
+    state: EntryState
     origin: Path
     """The directory of the volume."""
     path: Path
@@ -88,7 +88,7 @@ class Entry:
         """Measure the data. That is done once, because they no longer change."""
         if self._used is not None:
             return self._used
-        is_kept = self.state is State.KEPT
+        is_kept = self.state is EntryState.KEPT
         try:
             used = used_bytes(str(self.path if is_kept else self.origin))
         except OSError:
@@ -108,27 +108,31 @@ class Trash:
         self._erasing = threading.Lock()
         self._entries = {entry.id: entry for entry in self._read()}
 
-    def entries(self, *states: State) -> list[Entry]:
+    def entries(self, *states: EntryState) -> list[Entry]:
         """Return the entries in these states, in the order in which they give way: oldest first, claimed ones last."""
         selected = (entry for entry in list(self._entries.values()) if entry.state in states)
         return sorted(selected, key=lambda entry: (bool(entry.record.claim), entry.record.trashed))
 
     def disposable(self) -> list[Entry]:
         """Return the entries that take up space, and of which it is certain that their volume is destroyed."""
-        return [each for each in self.entries(State.MOVING, State.KEPT) if each.state is State.KEPT or each.is_stuck]
+        return [
+            each
+            for each in self.entries(EntryState.MOVING, EntryState.KEPT)
+            if each.state is EntryState.KEPT or each.is_stuck
+        ]
 
     def announce(self, volume: Resource, retention: float) -> Entry:
         """Record that a volume is about to be destroyed. Its data stay in place until `move_in`."""
         now, origin = self._now(), volume_path(self._work_dir, volume)
         record = TrashRecord(volume, now, now + retention, inside=is_whole_disk(volume) or origin.is_mount())
-        entry = self._entry(secrets.token_hex(4), record, State.MOVING)
+        entry = self._entry(secrets.token_hex(4), record, EntryState.MOVING)
         self._save(entry)
         self._entries[entry.id] = entry
         return entry
 
     def withdraw(self, entry: Entry) -> None:
         """Forget an entry, and leave the directory of its volume as it is."""
-        self._enter(entry, State.PURGING)
+        self._enter(entry, EntryState.PURGING)
         self.erase(entry)
 
     def move_in(self, entry: Entry) -> None:
@@ -143,11 +147,11 @@ class Trash:
         elif entry.origin.exists():
             entry.path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             _rename(entry.origin, entry.path)
-        self._enter(entry, State.KEPT)
+        self._enter(entry, EntryState.KEPT)
 
     def claim(self, entry: Entry, prefix: str) -> None:
         """Let the next volume on the entry's disk whose id begins with `prefix` start with its data."""
-        for other in self.entries(State.KEPT):
+        for other in self.entries(EntryState.KEPT):
             if other is not entry and (other.disk, other.record.claim) == (entry.disk, prefix):
                 self._set_claim(other, "")
         self._set_claim(entry, prefix)
@@ -157,43 +161,43 @@ class Trash:
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
         claimed = [
             entry
-            for entry in self.entries(State.KEPT, State.RESTORING)
+            for entry in self.entries(EntryState.KEPT, EntryState.RESTORING)
             if entry.record.claim
             and persistence_id(volume).startswith(entry.record.claim)
             and (entry.origin == path if entry.record.inside else entry.disk == disk)
             and entry.path.exists()
-            and (entry.state is State.RESTORING or not (has_data(path) if entry.record.inside else path.exists()))
+            and (entry.state is EntryState.RESTORING or not (has_data(path) if entry.record.inside else path.exists()))
         ]
         if claimed:
             self._move_out(max(claimed, key=lambda entry: len(entry.record.claim)), path)
-        for entry in self.entries(*State):
-            if entry.origin == path and (entry.record.inside or entry.state is State.MOVING):
+        for entry in self.entries(*EntryState):
+            if entry.origin == path and (entry.record.inside or entry.state is EntryState.MOVING):
                 self.purge(entry)
 
     def settle(self, live: Iterable[Resource]) -> None:
         """Correct the records that an interrupted step has left behind. `live` are volumes of the checkpoint."""
         paths = {volume_path(self._work_dir, volume) for volume in live}
-        for entry in self.entries(State.MOVING):
+        for entry in self.entries(EntryState.MOVING):
             if entry.origin not in paths:
                 continue
             if entry.path.exists() and not entry.record.inside:  # a restore has moved these data aside
-                self._enter(entry, State.KEPT)
+                self._enter(entry, EntryState.KEPT)
             else:  # it was not destroyed after all, or an earlier release has granted the disk again
                 self.withdraw(entry)
-        for entry in self.entries(State.KEPT):
+        for entry in self.entries(EntryState.KEPT):
             # If the parent is missing too, the disk may just not be mounted.
             if not entry.record.inside and entry.path.parent.exists() and not entry.path.exists():
                 self.withdraw(entry)
 
     def condemn(self, entry: Entry) -> None:
         """Take an entry out of the trash for good. `erase` then frees its space."""
-        if entry.state is State.MOVING and entry.origin.is_dir():
+        if entry.state is EntryState.MOVING and entry.origin.is_dir():
             log.info("Removing the persistent volume %s", entry.origin)
             for path in _content(entry.origin) if entry.record.inside else [entry.origin]:
                 shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
-        elif entry.state is State.KEPT:
+        elif entry.state is EntryState.KEPT:
             log.info("Removing %s from the trash: it was the persistent volume %s", entry.path, entry.origin)
-        self._enter(entry, State.PURGING)
+        self._enter(entry, EntryState.PURGING)
 
     def erase(self, entry: Entry) -> None:
         """Delete the data and the record of a condemned entry."""
@@ -233,14 +237,14 @@ class Trash:
     def _move_out(self, entry: Entry, volume: Path) -> None:
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
         if entry.record.inside:
-            self._enter(entry, State.RESTORING)
+            self._enter(entry, EntryState.RESTORING)
             _move_content(_own(entry.path), volume)
         else:
             volume.parent.mkdir(parents=True, exist_ok=True)
             _rename(entry.path, volume)
         self.withdraw(entry)
 
-    def _entry(self, id: str, record: TrashRecord, state: State) -> Entry:
+    def _entry(self, id: str, record: TrashRecord, state: EntryState) -> Entry:
         origin, disk = volume_path(self._work_dir, record.volume), disk_root(self._work_dir, record.volume)
         if record.inside:
             return Entry(id, record, state, origin, origin / f"{_INSIDE}{id}", origin)
@@ -261,7 +265,7 @@ class Trash:
 
         self._reserve.spend(write)
 
-    def _enter(self, entry: Entry, state: State) -> None:
+    def _enter(self, entry: Entry, state: EntryState) -> None:
         """A rename needs no space, so entries can be purged from a full disk."""
         if entry.state is not state:
             with suppress(FileNotFoundError):  # an operator has emptied the trash by hand
@@ -269,7 +273,7 @@ class Trash:
             entry.state = state
 
     def _read(self) -> Iterator[Entry]:
-        for state in State:
+        for state in EntryState:
             for file in self._records.glob(f"*.{state}"):
                 try:
                     yield self._entry(file.stem, msgspec.json.decode(file.read_bytes(), type=TrashRecord), state)

@@ -22,7 +22,7 @@ from aiohttp import web
 from mesosctl.runtime.agent.containerizer.disk import used_bytes
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorState
-from mesosctl.runtime.agent.trash import Entry, State, has_data
+from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, role_of, volume_path
 from mesosctl.runtime.authorization import Permit
@@ -109,7 +109,7 @@ class VolumeApi:
         return web.json_response({})
 
     def _entries(self) -> list[Entry]:
-        return [each for each in self._keeper.trash.entries(State.KEPT) if each.path.exists()]
+        return [each for each in self._keeper.trash.entries(EntryState.KEPT) if each.path.exists()]
 
     def _entry(self, id: str, permit: Permit) -> Entry:
         entry = next((each for each in self._entries() if each.id == id), None)

@@ -16,7 +16,7 @@ from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.containerizer.base import MB
 from mesosctl.runtime.agent.journal import save
 from mesosctl.runtime.agent.reserve import ENOUGH
-from mesosctl.runtime.agent.trash import Entry, State, Trash
+from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
 from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, volume_path
 from mesosctl.runtime.protocol.resources import Resource
 
@@ -58,7 +58,7 @@ class VolumeKeeper:
     def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
         """Move the released volumes to the trash, and create the directories of new ones."""
         known, volumes = self._by_identity(before), self._by_identity(now)
-        for entry in self.trash.entries(State.MOVING):
+        for entry in self.trash.entries(EntryState.MOVING):
             try:
                 self.trash.move_in(entry)
             except OSError as error:
@@ -97,7 +97,7 @@ class VolumeKeeper:
 
     def free_full_disk(self) -> None:
         """Purge the oldest entries in the work directory until an agent has room to start."""
-        for entry in self.trash.entries(State.PURGING) + self.trash.entries(State.KEPT):
+        for entry in self.trash.entries(EntryState.PURGING) + self.trash.entries(EntryState.KEPT):
             if entry.disk == Path(self.work_dir) and shutil.disk_usage(self.work_dir).free < ENOUGH:
                 self.trash.purge(entry)
 
@@ -112,7 +112,7 @@ class VolumeKeeper:
 
     async def sweep(self) -> None:
         """Delete the entries that have expired, and the oldest ones of disks that are running short."""
-        for condemned in self.trash.entries(State.PURGING):
+        for condemned in self.trash.entries(EntryState.PURGING):
             try:
                 await asyncio.to_thread(self.trash.erase, condemned)
             except OSError as error:
@@ -120,7 +120,7 @@ class VolumeKeeper:
         while entry := self.trash.overdue(self._headroom):
             self.trash.condemn(entry)
             await asyncio.to_thread(self.trash.erase, entry)
-        for entry in self.trash.entries(State.KEPT):
+        for entry in self.trash.entries(EntryState.KEPT):
             if not entry.is_measured:  # now, so that `make_room` need not do it while a task waits
                 await asyncio.to_thread(entry.used_bytes)
 

@@ -1,0 +1,114 @@
+"""Shows the tasks and persistent volumes that a plan ends, releases or deletes."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from pathlib import PurePosixPath
+
+import click
+
+from mesosctl.apps.trash import Holdings, StoredVolume
+from mesosctl.apps.volumes import Task
+from mesosctl.text import host_list, plural
+
+
+def task_lines(tasks: Iterable[Task]) -> Iterator[str]:
+    """A line for each app, pod and other framework."""
+    hosts = defaultdict(list)
+    for task in tasks:
+        hosts[task.app or task.framework or "other frameworks"].append(task.host)
+    for owner, names in sorted(hosts.items()):
+        yield f"  {owner}: {plural(len(names), 'task')} on {host_list(list(dict.fromkeys(names)), 60)} will be killed"
+
+
+def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
+    """What happens to live and trashed volumes when the agents' work directories are emptied."""
+    for agent in holdings:
+        for volume in (*agent.volumes, *agent.trash):
+            is_deleted = PurePosixPath(volume.path).is_relative_to(agent.work_dir)
+            yield volume_line(volume, deleted() if is_deleted else "will stay on its disk")
+    yield from silence_lines(holdings, "only what its work_dir shows is listed")
+
+
+def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
+    """What happens to the live volumes when their apps are destroyed."""
+    for agent in holdings:
+        fate = f"will go to the trash for {span(agent.retention)}" if agent.retention else deleted()
+        for volume in agent.volumes:
+            is_whole_disk = agent.retention and volume.path == volume.disk
+            limit = ", or until its disk gets a new volume" if is_whole_disk else ""
+            yield volume_line(volume, "is empty, and will be deleted" if volume.empty else fate + limit)
+    yield from silence_lines(holdings, "tasks and volumes there are not listed")
+
+
+def silence_lines(holdings: Sequence[Holdings], consequence: str) -> Iterator[str]:
+    if silent := [agent for agent in holdings if agent.error]:
+        assert silent[0].error
+        hosts = host_list([agent.host for agent in silent], 60)
+        yield f"  {hosts}: no report from the agent ({silent[0].error.what}); {consequence}"
+
+
+def volume_line(volume: StoredVolume, fate: str) -> str:
+    return f"  {described(volume)} {fate}\n    {volume.path}"
+
+
+def deleted() -> str:
+    return f"will be {click.style('deleted', fg='red')}"
+
+
+def described(volume: StoredVolume) -> str:
+    """`/db: volume data on h1 (12 kB)`."""
+    kind = f"trashed volume {volume.entry}" if volume.entry else f"volume {volume.container_path}".rstrip()
+    size = "" if volume.used_bytes is None else f" ({used(volume)})"
+    owner = volume.app or volume.id
+    return f"{f'{owner}: ' * bool(owner)}{kind} on {volume.host}{size}"
+
+
+def used(volume: StoredVolume) -> str:
+    """In the units of Mesos, which are powers of 1024."""
+    if volume.used_bytes is None:
+        return "?"
+    for unit, size in (("TB", 2**40), ("GB", 2**30), ("MB", 2**20)):
+        if volume.used_bytes >= size:
+            return f"{volume.used_bytes / size:.1f} {unit}"
+    return f"{-(-volume.used_bytes // 1024)} kB"
+
+
+def span(seconds: float) -> str:
+    """`7 d`, `5 h`, `12 min` or `3 s`."""
+    for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
+        if seconds >= size:
+            return f"{round(seconds / size)} {unit}"
+    return f"{max(round(seconds), 0)} s"
+
+
+def volume_document(volume: StoredVolume) -> dict[str, object]:
+    return {
+        "host": volume.host,
+        "app": volume.app or None,
+        "id": volume.id or None,
+        "state": "trashed" if volume.entry else "live",
+        "entry": volume.entry or None,
+        "container_path": volume.container_path,
+        "path": volume.path,
+        "reserved_bytes": round(volume.megabytes * 2**20) or None,
+        "used_bytes": volume.used_bytes,
+        "since": _moment(volume.since),
+        "expires": _moment(volume.expires),
+        "claim": volume.claim or None,
+        "used_by": list(volume.used_by),
+    }
+
+
+def holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
+    """The fields `volumes` and `silent_agents` of a command's document."""
+    return {
+        "volumes": [volume_document(each) for agent in holdings for each in (*agent.volumes, *agent.trash)],
+        "silent_agents": [{"host": agent.host, "error": agent.error.what} for agent in holdings if agent.error],
+    }
+
+
+def _moment(seconds: float | None) -> str | None:
+    return None if seconds is None else datetime.fromtimestamp(seconds, UTC).isoformat(timespec="seconds")

@@ -1,0 +1,49 @@
+"""Finds the tasks and persistent volumes on the hosts that an operation is about to empty."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import PurePosixPath
+
+from mesosctl.apps.trash import Holdings, StoredVolume
+from mesosctl.apps.volumes import Task, app_of_task, app_of_volume
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.model import Role
+from mesosctl.operations.context import Context
+from mesosctl.tasks.mesos.service import AGENT, work_dir
+
+
+def at_stake(context: Context) -> list[Holdings]:
+    """What the selected agents hold. For one that is stopped or silent, its work directory tells."""
+    facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
+    agents = (host for host in context.limit.hosts if host.has(Role.AGENT) and host.name in facts)
+    running = [host for host in agents if AGENT in facts[host.name].running]
+    reports = {}
+    if running:
+        with context.apis() as apis:
+            reports = {agent.host: agent for agent in apis.trash().holdings(running, measure=True)}
+    holdings = []
+    for name, host_facts in facts.items():
+        report = reports.get(name)
+        if report is None or report.error:
+            report = _on_disk(name, host_facts, report.error if report else None)
+        directories = work_dir(host_facts.mesos.agent) or (context.cluster.mesos.agent.work_dir,)
+        holdings.append(replace(report, work_dir=directories[0]))
+    return holdings
+
+
+def _on_disk(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
+    def volume(path: str, *, trashed: bool) -> StoredVolume:
+        name = PurePosixPath(path).name
+        if trashed:
+            return StoredVolume(host, "", "", path, "", "", 0.0, entry=name)
+        return StoredVolume(host, app_of_volume(name), name, path, "", "", 0.0)
+
+    return Holdings(
+        host,
+        tasks=tuple(Task(host, app_of_task(id), id, "", "") for id in facts.mesos.tasks),
+        volumes=tuple(volume(path, trashed=False) for path in facts.mesos.volume_paths),
+        trash=tuple(volume(path, trashed=True) for path in facts.mesos.trash_paths),
+        error=error,
+    )
