@@ -14,5 +14,6 @@ carries out that plan. Both reach the hosts and the cluster's APIs through a `co
 So an operation that is refused has changed nothing. A command in `cli/` builds the operation from its options, passes
 it to `Session.perform`, and renders the plan and the outcome. `tests/unit/fake_hosts.py` runs operations without SSH.
 
-`workflow` takes hosts through stages. `base.StepsOperation` is enough for an operation that does only that.
+`workflow` takes hosts through stages, with the components' `hooks` between them. `base.StepsOperation` is enough for an
+operation that does only that.
 """

@@ -15,8 +15,8 @@ from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
-from mesosctl.model import Cluster, Host, Role, TlsPhase
-from mesosctl.operations import ensemble, refusals, removals
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import ensemble, hooks, refusals, removals
 from mesosctl.operations import key_files as keys
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
@@ -24,8 +24,7 @@ from mesosctl.security import vault
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.service import MASTER
 from mesosctl.tasks.safety_checks import zookeeper_members
-from mesosctl.tasks.zookeeper import members, tls
-from mesosctl.tasks.zookeeper.members import MemberChange
+from mesosctl.tasks.zookeeper import tls
 
 
 class InstallSource(Protocol):
@@ -109,30 +108,20 @@ def _go_back(run: Run, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> N
 
 
 def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> None:
-    """Take the steps, and between them make the changes that need several restarts."""
-    changes = _member_changes(run, cluster, steps, guarded=guarded)
-    ends_tls = False
+    """Take the steps, and let the components' hooks work between them."""
+    active = [hook(run, steps, mode, guarded) for hook in hooks.HOOKS]
     # Decided before any change: a single master exits when ZooKeeper restarts for long, and later facts may miss it.
     joins = any(MASTER in its.running for its in run.facts.values())
     for step in steps:
-        if step.stage.name == "configure":
-            if mode.write:
-                cluster = ensemble.change_members(run, cluster, changes, mode)
-            phases = _tls_phases(run, cluster, steps)
-            if phases and any(run.facts[host.name].zookeeper.serves for host in cluster.with_role(Role.ZOOKEEPER)):
-                # The servers accept TLS until their clients have restarted without it.
-                ends_tls = mode.write and phases[-1] is TlsPhase.OFF
-                phases = phases[:-1] if ends_tls else phases
-                if not ensemble.change_tls(run, cluster, phases, mode):
-                    return
-            cluster = tls.in_phase(cluster, phases[-1]) if phases else cluster
-        elif step.stage.name == ensemble.STAGE and not mode.write:
-            ensemble.announce(run, changes)
-        elif step.stage.name == "marathons" and cluster.distribution != "bundled":
-            _change_principal(run, cluster, mode)
-        _take(run, cluster, step, mode, joins=joins, last=step is steps[-1] and not ends_tls)
-    if ends_tls and not run.report.failed:
-        ensemble.change_tls(run, cluster, [TlsPhase.OFF], mode)
+        for hook in active:
+            if not (prepared := hook.before(step.stage, cluster)):
+                return
+            cluster = prepared
+        last = step is steps[-1] and not any(hook.has_work_after for hook in active)
+        _take(run, cluster, step, mode, joins=joins, last=last)
+    for hook in active:
+        if hook.has_work_after and not run.report.failed:
+            hook.after(cluster)
 
 
 def _take(run: Run, cluster: Cluster, step: Step, mode: Mode, *, joins: bool, last: bool) -> None:
@@ -155,26 +144,6 @@ def _with_present_tls(run: Run, cluster: Cluster, steps: Sequence[Step], seen: d
     return tls.as_found(cluster, facts)
 
 
-def _tls_phases(run: Run, cluster: Cluster, steps: Sequence[Step]) -> list[TlsPhase]:
-    """The phases of ZooKeeper's TLS that this run goes through. Only a whole bootstrap that reaches all servers has
-    any: a server that missed two could not rejoin, and a rollback could not undo those of an upgrade."""
-    is_whole = set(tasks.STAGES) <= {step.stage for step in steps} and len(run.hosts) == len(cluster.hosts)
-    if is_whole and all(run.is_alive(host.name) for host in cluster.with_role(Role.ZOOKEEPER)):
-        return tls.phases(cluster, run.facts)
-    return []
-
-
-def _change_principal(run: Run, cluster: Cluster, mode: Mode) -> None:
-    """Before the Marathons restart: Apache's masters would refuse another principal."""
-    from mesosctl.operations import principal  # it uses the steps of this module
-
-    if principal.is_due(run, cluster):
-        if mode.write:
-            principal.change(run, cluster)
-        else:
-            principal.announce(run, cluster)
-
-
 def _wanted(step: Step, cluster: Cluster, host: Host, facts: Facts, *, joins: bool) -> list[Resource]:
     """The resources of a step on a host. With `joins` the cluster runs, so new services are started."""
     found = removals.permitted(step.resources(cluster, host, facts), facts)
@@ -190,7 +159,7 @@ def _check_safety(
     """Refuse what would lose data. Returns the facts of the `others`."""
     gather_occupants(run)
     seen = run.facts_of(others)
-    refuse(run.cluster, seen | run.facts, accepted, in_steps=_changes_members(run, steps))
+    refuse(run.cluster, seen | run.facts, accepted, in_steps=hooks.changes_members(run, steps))
     return seen
 
 
@@ -221,16 +190,6 @@ def _with_generated(
 
         cluster = bundled.ensure(cluster, run.facts)
     return cluster
-
-
-def _changes_members(run: Run, steps: Sequence[Step]) -> bool:
-    """Whether the run can change ZooKeeper's members one at a time: it must include all of them, former ones too."""
-    stages = {step.stage.name for step in steps}
-    return {"configure", ensemble.STAGE} <= stages and len(run.hosts) == len(run.cluster.hosts)
-
-
-def _member_changes(run: Run, cluster: Cluster, steps: Sequence[Step], *, guarded: bool) -> tuple[MemberChange, ...]:
-    return members.changes(cluster, run.facts) if guarded and _changes_members(run, steps) else ()
 
 
 def other_members(cluster: Cluster, hosts: Sequence[Host]) -> list[Host]:

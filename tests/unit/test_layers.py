@@ -1,6 +1,7 @@
 """Which package may import which: the toolkit's layers, and the border between toolkit and runtime."""
 
 import ast
+import graphlib
 from pathlib import Path
 
 import mesosctl
@@ -56,6 +57,24 @@ def test_no_package_imports_one_that_is_built_on_it():
         if level.get(name, -1) >= level[own]
     ]
     assert not wrong
+
+
+def modules_imported(path):
+    """The modules that a file imports when it runs, also inside functions."""
+    tree = ast.parse(path.read_text())
+    tree.body = [
+        node for node in tree.body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))
+    ]
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.module:
+            yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))
+
+
+def test_engine_inspection_and_operations_have_no_import_cycles():
+    paths = [path for package in ("engine", "inspection", "operations") for path in (HOME / package).rglob("*.py")]
+    modules = {".".join(path.relative_to(HOME.parent).with_suffix("").parts): path for path in paths}
+    imports = {name: modules.keys() & modules_imported(path) for name, path in modules.items()}
+    assert len(list(graphlib.TopologicalSorter(imports).static_order())) == len(modules)
 
 
 def test_every_package_has_its_layer():

@@ -228,6 +228,8 @@ def test_no_rollback_across_a_change_of_tls(tmp_path, name, before, now, refused
     path.write_text(now)
     (former / "files" / str(path).replace("/", "%")).write_text(before)
     (former / "paths").write_text(f"{path} file - -\n")
-    program = script("rollback.sh", dict.fromkeys(("release", "former_release", "zookeeper"), f"{tmp_path}/none"))
+    program = script(
+        "operations/upgrade/rollback.sh", dict.fromkeys(("release", "former_release", "zookeeper"), f"{tmp_path}/none")
+    )
     output = subprocess.check_output(["sh", "-c", f'S={tmp_path}; tell() {{ echo "$@"; }}\n{program}'], text=True)
     assert (f"secured {path}" in output) is refused
