@@ -27,7 +27,7 @@ from mesosctl.cli.common import (
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, checks_page
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, repair
 from mesosctl.operations import removals
 from mesosctl.operations.base import StepsOperation
 from mesosctl.operations.workflow import other_members, steps_for
@@ -74,6 +74,7 @@ def _look(session: Session) -> tuple[list[CheckResult], dict[str, Facts]]:
     source = session.source
     with session.run("check") as run:
         run.gather(deep=True)
+        proxy.gather(run)
         unchecked = run.facts_of(other_members(session.cluster, run.hosts))
         if source:
             source.survey(run, steps_for(session.limit))

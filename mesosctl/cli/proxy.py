@@ -2,7 +2,8 @@
 
 JSON documents: set and unset print a run's; show {"cluster": name, "hosts": {NAME: [SETTING]}, "failures": {NAME: …}}
 with the fields of `mesosctl.inspection.proxy_settings.ToolSetting`; test the same with those of
-`mesosctl.inspection.proxy_routes.Route`.
+`mesosctl.inspection.proxy_routes.Route`. Both have "overrides": {NAME: [ProxyOverride]}, and test has "trials":
+{NAME: [ProxyTrial]}, with the fields of `mesosctl.facts.proxy`.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ import click
 
 from mesosctl.cli.common import (
     RunOptions,
+    accept_option,
     change_options,
     inventory_only_option,
     inventory_option,
@@ -25,20 +27,17 @@ from mesosctl.cli.common import (
     run_options,
 )
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.inspection import proxy_routes, proxy_settings
+from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
+from mesosctl.inspection import proxy_overrides, proxy_routes, proxy_settings, proxy_trial
 from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
 from mesosctl.inspection.proxy_settings import ToolSetting
-from mesosctl.operations.base import StepsOperation
+from mesosctl.operations.proxy import SetProxy, UnsetProxy, grouped
 from mesosctl.report import Report
-from mesosctl.tasks import Stage
-from mesosctl.tasks.proxy import tools as chapter
 from mesosctl.text import host_list
 
-STEP = Step(Stage("proxy", "Proxy settings", ("proxy",)), chapter.resources)
-"""The settings of every tool, and the restart of a running Docker engine that has not read its own."""
 COLOURS = {Way.DIRECT: "green", Way.PROXY: "cyan", Way.UNKNOWN: "bright_black"}
+TRIAL_COLOURS = {TrialResult.ACCEPTED: "green", TrialResult.REFUSED: "red"}
 
 
 @click.group()
@@ -52,12 +51,16 @@ def proxy() -> None:
 @proxy.command("set")
 @inventory_option
 @change_options
+@accept_option
 @run_options
-def set_(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOptions) -> ExitCode:
+def set_(
+    inventory: Path, dry_run: bool, diff: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
+) -> ExitCode:
     """Configure every tool on the hosts to use the inventory's proxy.
 
-    Shows what will change and asks first. If Docker's settings change, running engines are restarted: one first, then
-    the others in batches. Containers keep running; any that cannot are listed before you are asked.
+    The hosts try the proxy first. If it refuses the login, nothing is changed; if it cannot be reached, that is a
+    warning. Shows what will change and asks. If Docker's settings change, running engines are restarted: one first,
+    then the others in batches. Containers keep running; any that cannot are listed before you are asked.
     """
     session = Session(inventory, options)
     if not session.cluster.proxy.configured:
@@ -66,10 +69,7 @@ def set_(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpti
             where=str(inventory),
             fix="name one below `proxy:` (http, https), or restore the former settings with: mesosctl proxy unset",
         )
-    for warning in chapter.warnings(session.cluster):
-        click.echo(f"warning: {warning}", err=True)
-    operation = StepsOperation(action="proxy set", steps=[STEP], question="Write these proxy settings?")
-    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
+    return session.finish(session.perform(SetProxy(), yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
 
 
 @proxy.command()
@@ -82,9 +82,7 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
     Restarts Docker in the same way as `proxy set`.
     """
     session = Session(inventory, options)
-    question = "Restore the previous proxy settings?"
-    operation = StepsOperation(action="proxy unset", steps=[STEP], question=question, revert=True)
-    return session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
+    return session.finish(session.perform(UnsetProxy(), yes=yes, dry_run=dry_run, diff=diff).report)
 
 
 @proxy.command()
@@ -97,18 +95,21 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
     """
     session = Session(inventory, options)
     settings: dict[str, list[ToolSetting]] = {}
+    overrides: dict[str, list[ProxyOverride]] = {}
     with session.run("proxy show") as run:
         settings = proxy_settings.gather(run)
+        overrides = proxy_overrides.gather(run)
     if options.for_programs:
-        _print_document(session, settings, run.report, options.output)
+        _print_document(session, run.report, hosts=settings, overrides=overrides)
     else:
         width = shutil.get_terminal_size((100, 40)).columns
         for line in _settings(settings, width):
             click.echo(line)
         if settings and not any(settings.values()):
             click.echo("no proxy is declared or set")
+        _print_overrides(overrides)
         _print_failures(run.report)
-    fine = all(setting.as_declared for found in settings.values() for setting in found)
+    fine = all(setting.as_declared for found in settings.values() for setting in found) and not any(overrides.values())
     return exit_code(run.report) or (ExitCode.OK if fine else ExitCode.FAILED)
 
 
@@ -117,25 +118,33 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
 @inventory_only_option
 @run_options
 def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCode:
-    """Show which addresses each tool reaches directly and which through the proxy.
+    """Try the proxy's login, and show which addresses each tool reaches through the proxy.
 
-    Runs the tools on the hosts with their present settings, but without network access: nothing is sent, and no
-    internet connection is needed. Without URLs, an external address, every entry of no_proxy and every node are
-    tested. Exits with 1 if a tool takes another route than declared although it could be configured to.
+    The hosts send the inventory's login to the proxy. Then they run the tools with their present settings, but without
+    network access: nothing is sent to the URLs. Without URLs, an external address, every entry of no_proxy and every
+    node are tested. Exits with 1 if the proxy refuses the login, another file overrides the settings, or a tool takes
+    another route than declared although it could be configured to.
     """
     session = Session(inventory, options)
     wanted = [_checked(url) for url in urls] or proxy_routes.addresses(session.cluster)
     found: dict[str, tuple[frozenset[str], list[Route]]] = {}
+    trials: dict[str, list[ProxyTrial]] = {}
+    overrides: dict[str, list[ProxyOverride]] = {}
     with session.run("proxy test") as run:
         found = proxy_routes.gather(run, wanted)
+        trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
     routes = {host: of_host for host, (_, of_host) in found.items()}
     if options.for_programs:
-        _print_document(session, routes, run.report, options.output)
+        _print_document(session, run.report, hosts=routes, trials=trials, overrides=overrides)
     else:
         for line in _tables(found):
             click.echo(line)
+        for hosts, trial in grouped(trials):
+            _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
+        _print_overrides(overrides)
         _print_failures(run.report)
     wrong = any(route.wrong for of_host in routes.values() for route in of_host)
+    wrong = wrong or any(overrides.values()) or any(map(proxy_trial.refused, trials.values()))
     return exit_code(run.report) or (ExitCode.FAILED if wrong else ExitCode.OK)
 
 
@@ -147,11 +156,25 @@ def _checked(url: str) -> str:
 
 
 def _print_document(
-    session: Session, by_host: Mapping[str, Sequence[ToolSetting | Route]], report: Report, output: str
+    session: Session, report: Report, **parts: Mapping[str, Sequence[ToolSetting | Route | ProxyTrial | ProxyOverride]]
 ) -> None:
-    hosts = {host: [asdict(item) for item in items] for host, items in by_host.items()}
+    document = {
+        key: {host: [asdict(item) for item in items] for host, items in by_host.items()}
+        for key, by_host in parts.items()
+    }
     failures = {name: asdict(host.failure) for name, host in report.hosts.items() if host.failure}
-    print_document({"cluster": session.cluster.name, "hosts": hosts, "failures": failures}, output)
+    print_document({"cluster": session.cluster.name, **document, "failures": failures}, session.options.output)
+
+
+def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
+    for hosts, override in grouped(by_host):
+        _print_finding(hosts, override, "red")
+
+
+def _print_finding(hosts: str, finding: ProxyTrial | ProxyOverride, colour: str) -> None:
+    click.echo(click.style(f"{hosts}: {finding.message}", fg=colour))
+    if finding.fix:
+        click.echo(f"  → {finding.fix}")
 
 
 def _print_failures(report: Report) -> None:

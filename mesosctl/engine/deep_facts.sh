@@ -3,7 +3,7 @@
 # clock, how the other hosts are reached by name and port, and whether the package sources can be fetched from. It follows
 # facts/host.sh and room.sh.
 # The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
-# text of exports for dnf, yum and curl), apt_conf (lines of an apt.conf), repositories (addresses besides the host's own
+# text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), repositories (addresses besides the host's own
 # package sources) and without_apt (more of them, for hosts that have no apt), data_folders (a line each), docker (1:
 # Docker's data counts too) and bundle (1: packages come from a bundle, so no package source is tried).
 
@@ -97,7 +97,12 @@ if [ -d /run/systemd/system ]; then
 	done
 fi
 _folder=$(mktemp -d)
-printf '%s\n' "$apt_conf" >"$_folder/apt.conf"
+# apt's configuration as it will be. APT_CONFIG alone would not do: apt reads it first, so the present file would win.
+if [ -x /usr/lib/apt/apt-helper ]; then
+	cp -RL /etc/apt/apt.conf.d "$_folder/parts" 2>/dev/null || mkdir -p "$_folder/parts"
+	printf '%s\n' "$apt_conf" >"$_folder/parts/$apt_name"
+	printf 'Dir::Etc::Parts "%s";\n' "$_folder/parts" >"$_folder/apt.conf"
+fi
 for _name in $names; do beside look_up "$_name"; done
 printf '%s\n' "$knocks" >"$_folder/knocks"
 while read -r _address _port; do

@@ -9,6 +9,7 @@ from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
+from mesosctl.facts.proxy import ProxyFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model.expiry import Expiry
@@ -133,6 +134,7 @@ class Facts:
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
+    proxy: ProxyFacts = field(default_factory=ProxyFacts)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)

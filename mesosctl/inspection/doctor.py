@@ -37,7 +37,7 @@ from mesosctl.text import plural
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
-CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names")
+CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names", "proxy")
 """Preflight checks whose errors keep a running cluster from its work, in this order."""
 PROBLEMS = {NO_SPACE: "full disk", PYTHON_REPLACED: "Python was replaced", NO_SESSION: "ZooKeeper opens no sessions"}
 COMMANDS = {
@@ -131,6 +131,7 @@ def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
     errors = [finding for finding in findings if finding.severity is CheckSeverity.ERROR and finding.check in CHECKS]
     titles = {"ssh": "unreachable", "sudo": "no root access", "clock-skew": "wrong clock", "ports": "port taken"}
     titles |= {"node-ports": "blocked connections", "cgroups": "no control groups", "names": "names do not resolve"}
+    titles |= {"proxy": "the proxy refuses the login"}
     for finding in sorted(errors, key=lambda finding: CHECKS.index(finding.check)):
         yield Cause(finding.check, titles[finding.check], (finding.host,), finding.message, finding.fix)
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.engine.run import Run
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
-from mesosctl.inspection.check import findings
+from mesosctl.inspection.check import findings, proxy
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather
 from mesosctl.model import Role
@@ -30,6 +30,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     """Raises KeyboardInterrupt."""
     cluster = run.cluster
     run.gather(deep=True)
+    proxy.gather(run)
     certificates = installed_certificates(run)
     status = gather(run)
     if run.report.interrupted:

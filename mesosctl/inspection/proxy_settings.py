@@ -15,7 +15,7 @@ from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
-from mesosctl.tasks.proxy import no_proxy
+from mesosctl.tasks.proxy import maven, no_proxy
 from mesosctl.tasks.proxy import tools as proxy
 
 HIDDEN = "***"
@@ -113,21 +113,14 @@ def _declared(cluster: Cluster, host: Host) -> Iterator[tuple[str, str, str]]:
 def _maven(text: bytes) -> dict[str, str]:
     """The active proxies of a settings.xml, the first of each protocol as in Maven."""
     try:
-        root = ElementTree.fromstring(text)
+        proxies = maven.active_proxies(text)
     except ElementTree.ParseError:
         return {"http": "settings.xml cannot be read"}
-    found: dict[str, str] = {}
-    for element in (item for item in root.iter() if _tag(item) == "proxy"):
-        fields = {_tag(child): (child.text or "").strip() for child in element}
-        scheme = fields.get("protocol", "http")
-        if fields.get("active", "true") == "true" and scheme not in found:
-            found[scheme] = f"{fields.get('host', '')}:{fields.get('port', '8080')}"
-            found[f"{scheme}.nonProxyHosts"] = fields.get("nonProxyHosts", "")
-    return found
-
-
-def _tag(element: ElementTree.Element) -> str:
-    return element.tag.rpartition("}")[2]
+    settings: dict[str, str] = {}
+    for scheme, (first, *_) in proxies.items():
+        settings[scheme] = f"{first.get('host', '')}:{first.get('port', '8080')}"
+        settings[f"{scheme}.nonProxyHosts"] = first.get("nonProxyHosts", "")
+    return settings
 
 
 def _comparable(key: str, value: str) -> str:

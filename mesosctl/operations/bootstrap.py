@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 
-from mesosctl.operations import workflow
+from mesosctl.operations import proxy, workflow
 from mesosctl.operations.base import Operation, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.removals import SOFTWARE
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import Mode
-from mesosctl.tasks.proxy import tools as proxy
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,8 +25,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     use_canary: bool = True
 
     def plan(self, context: Context) -> BootstrapPlan:
-        for warning in proxy.warnings(context.cluster):
-            context.events.warn(f"warning: {warning}")
+        proxy.warn(context, overrides=context.preview)
         steps = workflow.steps_for(context.limit)
         may_upgrade = _installs(context) and implicit.is_possible(context)
         plan = planned(replace(context, preview=context.preview or may_upgrade), steps, "Make these changes?")
@@ -41,8 +39,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         selected = (context.facts.get(host.name) for host in context.limit.hosts)
         resumes = context.limit.stages is None and any(facts and facts.upgrading for facts in selected)
         if not (plan.upgrade or resumes):
-            mode = Mode(write=True, diff=context.diff)
-            return canary.Upgraded(report=context.execute(plan.steps, mode, final=True))
+            report = context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True)
+            proxy.explain_failures(context, report)
+            return canary.Upgraded(report=report)
         steps = [upgrade.keep_step({}), *plan.steps] if plan.upgrade else plan.steps
         before, canaries = (plan.upgrade.before, plan.upgrade.canaries) if plan.upgrade else ({}, ())
         if plan.upgrade and plan.upgrade.finalizes_earlier:

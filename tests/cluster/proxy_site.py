@@ -21,6 +21,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import TypeVar
 
+from mesosctl.inspection import proxy_trial
 from mesosctl.lab import Lab
 from tests.cluster.conftest import eventually
 from tests.ports import free_port
@@ -139,6 +140,9 @@ def _gate(world: Site, tinyproxy_port: int) -> Iterator[socketserver.ThreadingTC
                     b"HTTP/1.1 407 Proxy Authentication Required\r\nProxy-Authenticate: Basic realm=gate\r\n"
                     b"Content-Length: 0\r\nConnection: close\r\n\r\n"
                 )
+                return
+            if proxy_trial.TARGET in lines[0]:  # tinyproxy would ask this machine's name server
+                self.request.sendall(b"HTTP/1.1 503 No such name\r\nContent-Length: 0\r\n\r\n")
                 return
             with socket.create_connection(("127.0.0.1", tinyproxy_port)) as proxy:
                 proxy.sendall(data)

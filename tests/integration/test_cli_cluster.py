@@ -77,7 +77,7 @@ def mesosctl(hosts: Lab, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
 @pytest.fixture(scope="module")
 def proxied(mesosctl: Mesosctl, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
     """The program, for the same cluster behind a proxy that does not exist."""
-    return behind(mesosctl, tmp_path_factory.mktemp("proxied"), "http://10.99.99.99:3128")
+    return behind(mesosctl, tmp_path_factory.mktemp("proxied"), "http://127.0.0.99:3128")
 
 
 def behind(mesosctl: Mesosctl, folder: Path, url: str) -> Mesosctl:
@@ -345,8 +345,8 @@ class TestProxy:
     def test_show(self, was_set: Mesosctl) -> None:
         document = was_set.json("proxy", "show")
         settings = {(one["tool"], one["key"]): one for one in document["hosts"]["h1"]}
-        assert settings["profile", "http_proxy"]["value"] == "http://***@10.99.99.99:3128/"
-        assert settings["docker", "HTTPProxy"]["value"] == "http://***@10.99.99.99:3128/"
+        assert settings["profile", "http_proxy"]["value"] == "http://***@127.0.0.99:3128/"
+        assert settings["docker", "HTTPProxy"]["value"] == "http://***@127.0.0.99:3128/"
         assert settings["git", "core.gitproxy"]["value"] == "/usr/bin/gitproxy"
         assert "not as declared" not in was_set("proxy", "show")
 
@@ -363,7 +363,7 @@ class TestProxy:
             tools = {tool for tool, _ in routes}
             assert {"curl", "git", "git://", "apt", "python", "docker"} <= tools
             for tool in tools - {"git://"}:
-                assert routes[tool, "http://example.com/"]["via"] == "10.99.99.99:3128", tool
+                assert routes[tool, "http://example.com/"]["via"] == "127.0.0.99:3128", tool
                 assert routes[tool, "https://example.com/"]["way"] == "proxy", tool
                 assert routes[tool, "http://localhost/"]["way"] == "direct", tool
             assert routes["git://", "git://example.com/"]["via"] == "/usr/bin/gitproxy"

@@ -22,6 +22,7 @@ from mesosctl.facts import Facts, ListeningPort, Mount, assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
+from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
 from mesosctl.inspection.check.host import java_release
@@ -90,7 +91,7 @@ def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, li
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
     found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.host]
     assert {finding.severity for finding in found} == {CheckSeverity.OK}
-    of_hosts = [check.id for check in CHECKS if check.id not in OF_THE_CLUSTER]
+    of_hosts = [check.id for check in CHECKS if check.id not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
     assert [finding.check for finding in found if finding.host == "m1"] == of_hosts
 
 
@@ -131,6 +132,12 @@ BRIDGED = {
     "docker_engine": DockerFacts(running=True),
     "network": NetworkFacts(routes=(IpRoute(IPv4Network("10.0.0.0/16"), "docker0", True),)),
 }
+OVERRIDE = ProxyOverride(tool="apt", path="/etc/apt/apt.conf", message="apt.conf wins", fix="edit it")
+
+
+def tried(result: TrialResult) -> dict[str, Any]:
+    return {"proxy": ProxyFacts(trials=(ProxyTrial(proxy="p", result=result, message="the answer", fix="the fix"),))}
+
 
 TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
     # check, host, facts that differ, severity, what the message says
@@ -221,6 +228,9 @@ TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
         "although a program listens",
     ),
     ("node-ports", "m1", {"port_probes": {("10.0.0.3", 22): "open"}}, CheckSeverity.OK, "1 connection"),
+    ("proxy", "m1", tried(TrialResult.REFUSED), CheckSeverity.ERROR, "the answer"),
+    ("proxy", "m1", tried(TrialResult.UNREACHABLE), CheckSeverity.WARNING, "the answer"),
+    ("proxy-override", "m1", {"proxy": ProxyFacts(overrides=(OVERRIDE,))}, CheckSeverity.WARNING, "apt.conf wins"),
     ("package-source", "m1", {"sources": {}}, CheckSeverity.WARNING, "no package sources"),
     (
         "package-source",

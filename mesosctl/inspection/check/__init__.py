@@ -62,6 +62,8 @@ CHECKS: tuple[Check, ...] = (
     Check("docker-network", "Docker's networks do not hide other hosts or the proxy from an agent."),
     Check("ports", "The ports that the host's roles need are free, or used by the cluster's own services."),
     Check("node-ports", "The host can connect to the services on the other hosts; no firewall blocks them."),
+    Check("proxy", "The declared proxy can be reached, and accepts the login."),
+    Check("proxy-override", "No other file takes precedence over the declared proxy."),
     Check("package-source", "Packages can be downloaded, through the declared proxy if there is one."),
     Check("authentication", "Services accept changes only with a password."),
     Check("certificates", "The installed certificates and their authority are valid for more than 90 days."),
@@ -194,7 +196,7 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
 
 
 def _host(view: HostView) -> Iterator[CheckResult]:
-    from mesosctl.inspection.check import addresses, host, mounts, network
+    from mesosctl.inspection.check import addresses, host, mounts, network, proxy
 
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
@@ -210,6 +212,7 @@ def _host(view: HostView) -> Iterator[CheckResult]:
     yield from mounts.findings(view)
     yield from addresses.findings(view)
     yield from network.findings(view)
+    yield from proxy.findings(view)
     yield from _certificates(view)
 
 

@@ -7,6 +7,7 @@ stays. Format: https://maven.apache.org/ref/current/maven-settings/settings.html
 from __future__ import annotations
 
 from dataclasses import dataclass, field
+from xml.etree import ElementTree
 from xml.parsers import expat
 
 from mesosctl.errors import MesosctlError
@@ -58,6 +59,16 @@ def merge(existing: str, proxies: str) -> str:
     for start, end, replacement in sorted(edits, reverse=True):
         data = data[:start] + replacement + data[end:]
     return data.decode()
+
+
+def active_proxies(settings: str | bytes) -> dict[str, list[dict[str, str]]]:
+    """The fields of the active proxies, by protocol. Maven uses the first. Raises ElementTree.ParseError."""
+    proxies: dict[str, list[dict[str, str]]] = {}
+    for element in ElementTree.fromstring(settings).iterfind("{*}proxies/{*}proxy"):
+        fields = {child.tag.rpartition("}")[2]: (child.text or "").strip() for child in element}
+        if fields.get("active", "true") == "true":
+            proxies.setdefault(fields.get("protocol", "http"), []).append(fields)
+    return proxies
 
 
 def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int, bytes]:

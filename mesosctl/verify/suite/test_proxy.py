@@ -11,7 +11,11 @@ from urllib.parse import quote
 import pytest
 from testinfra.host import Host
 
+from mesosctl.engine.probe import TELL
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection import proxy_overrides
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
+from mesosctl.model import Host as Node
 from mesosctl.verify.checks import When, check
 
 TITLE = "Proxy"
@@ -91,9 +95,20 @@ def variables(text: str) -> dict[str, str]:
     return {name: value for name, _, value in (line.partition("=") for line in text.splitlines())}
 
 
+def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
+    """Fails with the path of a file that takes precedence for a tool: `plan` would find nothing to change."""
+    answer = PrintedValues("-")
+    for line in host.check_output(f"n=-\n{TELL}{proxy_overrides.program(cluster, node)}").splitlines():
+        answer.line(line)
+    overrides = [each for each in proxy_overrides.read(cluster.proxy, answer) if each.tool == name]
+    if overrides:
+        raise AssertionError("; ".join(f"{each.message} ({each.fix})" for each in overrides))
+
+
 @check(when=tool("profile"))
-def test_login_shell(host: Host, cluster: Cluster) -> None:
+def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
     """Login shells have the proxy variables, in lower and upper case"""
+    not_overridden(host, node, cluster, "profile")
     found = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
     compare({scheme: found.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
     compare({scheme: found.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
@@ -130,8 +145,9 @@ def targets(host: Host, addresses: Iterable[str]) -> dict[str, str]:
 
 
 @check(when=tool("wget"))
-def test_wget_proxy(host: Host, cluster: Cluster) -> None:
+def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """wget uses the proxy for all users, and connects to the cluster's hosts directly"""
+    not_overridden(host, node, cluster, "wget")
     for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in homes(host, cluster))):
         text = host.check_output("cat %s", path)
         found = {
@@ -152,8 +168,9 @@ def test_wget_proxy(host: Host, cluster: Cluster) -> None:
 
 
 @check(Role.AGENT, when=lambda cluster: tool("docker")(cluster) and cluster.docker.source != "none")
-def test_docker_proxy(host: Host, cluster: Cluster) -> None:
+def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The Docker engine pulls images through the proxy"""
+    not_overridden(host, node, cluster, "docker")
     told = host.check_output("docker info --format '{{.HTTPProxy}}|{{.HTTPSProxy}}|{{.NoProxy}}'")
     http, https, without = told.split("|")
     # The engine hides what stands before the @ when it is asked.
@@ -181,15 +198,16 @@ def test_password_is_kept(host: Host, cluster: Cluster) -> None:
 
 
 @check(when=tool("maven"))
-def test_maven_proxy(host: Host, cluster: Cluster) -> None:
+def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """Maven's settings contain the proxy, and it is active"""
+    not_overridden(host, node, cluster, "maven")
     for home in homes(host, cluster):
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
-        found = {}
+        found: dict[str, dict[str, str]] = {}
         for proxy in root.iterfind(".//{*}proxies/{*}proxy"):
             values = {each.tag.rpartition("}")[2]: each.text or "" for each in proxy}
             if values.get("active", "true") == "true":
-                found[values.get("protocol", "http")] = values
+                found.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
         for scheme, declared in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
             if declared:
                 values = found.get(scheme, {})
@@ -200,8 +218,9 @@ def test_maven_proxy(host: Host, cluster: Cluster) -> None:
 
 
 @check(when=tool("git"))
-def test_git_proxy(host: Host, cluster: Cluster) -> None:
+def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """git uses the proxy for http and https"""
+    not_overridden(host, node, cluster, "git")
     if not host.exists("git"):
         pytest.skip("git is not installed")
     wanted = expected(cluster)
@@ -230,8 +249,9 @@ def test_git_protocol(host: Host, cluster: Cluster) -> None:
 
 
 @check(when=tool("packages"))
-def test_package_manager_proxy(host: Host, cluster: Cluster) -> None:
+def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     """The package manager uses the proxy"""
+    not_overridden(host, node, cluster, "apt")
     if host.exists("apt-config"):
         dump = host.check_output("apt-config dump")
         found = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))

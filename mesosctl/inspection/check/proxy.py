@@ -1,0 +1,35 @@
+"""Checks of the declared proxy: whether it takes the login, and whether the tools will use it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from mesosctl.engine.run import Run
+from mesosctl.facts.proxy import ProxyFacts, TrialResult
+from mesosctl.inspection import proxy_overrides, proxy_trial
+from mesosctl.inspection.check import CheckResult, HostView
+
+
+def gather(run: Run) -> None:
+    """Add `Facts.proxy` to the facts of the run's hosts."""
+    trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
+    for name in overrides:
+        proxy = ProxyFacts(trials=tuple(trials.get(name, ())), overrides=tuple(overrides[name]))
+        run.facts[name] = replace(run.facts[name], proxy=proxy)
+
+
+def findings(view: HostView) -> Iterator[CheckResult]:
+    """The results for one host; none if no proxy is declared."""
+    facts = view.facts.proxy
+    for trial in facts.trials:
+        if trial.result is TrialResult.REFUSED:
+            yield view.error("proxy", trial.message, trial.fix)
+        elif trial.result in (TrialResult.ACCEPTED, TrialResult.FORBIDDEN):
+            yield view.ok("proxy", trial.message)
+        else:
+            yield view.warning("proxy", trial.message, trial.fix)
+    for override in facts.overrides:
+        yield view.warning("proxy-override", override.message, override.fix)
+    if view.cluster.proxy.configured and not facts.overrides:
+        yield view.ok("proxy-override", "no other file sets another proxy")

@@ -1,0 +1,125 @@
+"""Finds the files that take precedence over the proxy settings of mesosctl, and say something else.
+
+Such a file belongs to the operator, so it is named and never changed. Its credentials are compared, but not shown.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import asdict
+from urllib.parse import unquote
+from xml.etree import ElementTree
+
+from mesosctl.engine.probe import ask, script
+from mesosctl.engine.run import Run
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.proxy import ProxyOverride
+from mesosctl.model import Cluster, Host, Proxy, Role
+from mesosctl.tasks.proxy import maven, tools
+from mesosctl.tasks.proxy.url import with_login
+
+VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
+APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
+READERS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
+"""Tools that people know by another name."""
+
+
+def gather(run: Run) -> dict[str, list[ProxyOverride]]:
+    """The overrides on each host of a run."""
+    if not run.cluster.proxy.configured:
+        return {}
+    answers = ask(run, "proxy overrides", lambda host: program(run.cluster, host))
+    return {host.name: read(run.cluster.proxy, answers[host.name]) for host in run.hosts if host.name in answers}
+
+
+def program(cluster: Cluster, host: Host, root: str = "") -> str:
+    """The program for a host whose files are below `root`."""
+    switches = asdict(cluster.proxy.tools)
+    switches["docker"] &= host.has(Role.AGENT)
+    variables = {
+        "root": root,
+        "tools": " ".join(name for name, is_on in switches.items() if is_on),
+        "users": " ".join(cluster.proxy.users),
+        "profile": tools.PROFILE,
+        "apt_conf": tools.APT_CONF,
+        "drop_in": tools.DOCKER_DROP_IN,
+    }
+    return script("inspection/proxy_overrides.sh", variables)
+
+
+def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
+    """The overrides in a host's answer, one for each file."""
+    declared = {"http": proxy.http, "https": proxy.https, "ftp": proxy.ftp, "any": proxy.https or proxy.http}
+    overrides = []
+    for line in answer.all("override"):
+        kind, content, path = line.split(" ", 2)
+        for scheme, value in _settings(kind, base64.b64decode(content)):
+            ours = with_login(proxy, declared.get(scheme.lower()))
+            if ours and _normal(value) != _normal(ours):
+                overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, ours))
+                break
+    return overrides
+
+
+def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
+    """The scheme and the proxy of each setting."""
+    text = content.decode(errors="replace")
+    if kind == "apt":
+        yield from APT.findall(text)
+    elif kind == "git":
+        yield "any", text.splitlines()[-1].partition(" ")[2]
+    elif kind == "daemon.json":
+        yield from _daemon_json(text)
+    elif kind == "maven":
+        yield from _maven(content)
+    else:
+        lines = (line.partition(" #")[0] for line in text.splitlines() if not re.match(r"\s*(#|;|alias )", line))
+        # What a shell computes is unknown.
+        yield from (setting for line in lines for setting in VARIABLE.findall(line) if "$" not in setting[1])
+
+
+def _daemon_json(text: str) -> list[tuple[str, str]]:
+    try:
+        proxies = json.loads(text.removeprefix("\ufeff"))["proxies"]
+        return [(scheme, str(value)) for scheme in ("http", "https") if (value := proxies.get(f"{scheme}-proxy"))]
+    except (ValueError, LookupError, TypeError, AttributeError):
+        return []
+
+
+def _maven(content: bytes) -> list[tuple[str, str]]:
+    """Other proxies that stand before ours. If the file has none of ours yet, they will be put first."""
+    try:
+        proxies = maven.active_proxies(content)
+    except ElementTree.ParseError:
+        return []
+    return [
+        (scheme, f"{first.get('host', '')}:{first.get('port', '8080')}")
+        for scheme, (first, *others) in proxies.items()
+        if any(other.get("id") in maven.IDS for other in others)
+    ]
+
+
+def _normal(address: str) -> str:
+    return unquote(address).removeprefix("http://").rstrip("/")
+
+
+def _server(address: str) -> str:
+    """A proxy's address without anything that may be a password."""
+    return address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
+
+
+def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
+    if value.upper() in ("", "DIRECT", "FALSE"):
+        instead = "no proxy"
+    else:
+        instead = "another login" if _server(value) == _server(ours) else _server(value)
+    fix = "remove the proxy settings from that file"
+    if tool == "docker":
+        fix += ", and restart Docker"
+    elif tool == "maven":
+        fix = "mesosctl proxy set puts the inventory's proxy first again"
+    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {instead}"
+    return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

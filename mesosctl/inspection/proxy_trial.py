@@ -1,0 +1,104 @@
+"""Tries the inventory's proxy and login from the hosts, whatever settings they have now.
+
+The hosts ask the proxy for a name that cannot exist (RFC 2606). So nothing goes beyond the proxy and its name server,
+the trial needs no internet, and every answer is the proxy's own: even an error page shows that it took the login.
+"""
+
+from __future__ import annotations
+
+import base64
+import shlex
+from collections.abc import Sequence
+
+from mesosctl.engine.probe import ask, script
+from mesosctl.engine.run import Run
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.proxy import ProxyTrial, TrialResult
+from mesosctl.model import Host, Proxy, ProxyUrl
+from mesosctl.tasks.proxy.url import login
+
+TARGET = "mesosctl.invalid"
+SECONDS = 15
+DOWNLOAD_FAILURES = ("package-download", "package-unknown")
+"""The causes of failures that a refused login can explain."""
+
+
+def gather(run: Run, hosts: Sequence[Host] | None = None) -> dict[str, list[ProxyTrial]]:
+    """The trials of each host. One host goes first, and the others only if its login was not refused: a wrong password
+    from hundreds of hosts would lock the account."""
+    proxy = run.cluster.proxy
+    if not proxy.configured:
+        return {}
+    hosts, text = run.alive if hosts is None else hosts, program(proxy)
+    trials: dict[str, list[ProxyTrial]] = {}
+    for batch in (hosts[:1], hosts[1:]):
+        if not any(map(refused, trials.values())):
+            answers = ask(run, "proxy trial", lambda host: text, hosts=batch)
+            trials |= {host.name: read(proxy, answers[host.name]) for host in batch if host.name in answers}
+    return trials
+
+
+def refused(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
+    return next((trial for trial in trials if trial.result is TrialResult.REFUSED), None)
+
+
+def program(proxy: Proxy) -> str:
+    """The program for a host. It contains the password."""
+    text = script("inspection/proxy_trial.sh", {"seconds": str(SECONDS), "ca": ""})
+    for number, url in enumerate(_urls(proxy)):
+        call = f"try_proxy {number} {url.scheme} {shlex.quote(url.host)} {url.port}"
+        text += " && ".join(f"{call} {shlex.quote(request)}" for request in _requests(proxy, url)) + "\n"
+    return text
+
+
+def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyTrial]:
+    """One trial for each proxy."""
+    urls, order = _urls(proxy), list(TrialResult)
+    by_proxy: dict[str, list[ProxyTrial]] = {}
+    for number, said in answer.pairs("trial"):
+        status, _, detail = said.partition(" ")
+        by_proxy.setdefault(number, []).append(_trial(proxy, urls[int(number)], status, detail))
+    return [min(trials, key=lambda trial: order.index(trial.result)) for trials in by_proxy.values()]
+
+
+def _urls(proxy: Proxy) -> list[ProxyUrl]:
+    return list(dict.fromkeys(url for url in (proxy.http, proxy.https, proxy.ftp) if url))
+
+
+def _requests(proxy: Proxy, url: ProxyUrl) -> list[str]:
+    """Proxies have separate rules for plain requests and for tunnels."""
+    headers = "User-Agent: mesosctl\r\nConnection: close\r\n"
+    if proxy.username:
+        headers += f"Proxy-Authorization: Basic {base64.b64encode(login(proxy).encode()).decode()}\r\n"
+    plain = f"GET http://{TARGET}/ HTTP/1.1\r\nHost: {TARGET}\r\n{headers}\r\n"
+    tunnel = f"CONNECT {TARGET}:443 HTTP/1.1\r\nHost: {TARGET}:443\r\n{headers}\r\n"
+    return [request for request, uses in ((plain, (proxy.http, proxy.ftp)), (tunnel, (proxy.https,))) if url in uses]
+
+
+def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
+    """`detail` is an error, a missing program, or the methods of authentication that the proxy offers."""
+    fix = ""
+    match status:
+        case "missing":
+            result, message = TrialResult.UNTRIED, f"the proxy was not tried ({url}): the host has no {detail}"
+        case "error":
+            result, message = TrialResult.UNREACHABLE, f"the proxy cannot be reached ({url}): {detail}"
+            fix = "check its address in the inventory, and the firewalls on the way"
+        case "401" | "407" if detail and "basic" not in detail.lower().split():
+            result = TrialResult.UNSUPPORTED
+            message = f"the proxy offers only {', '.join(detail.split())} ({url}); apt, wget and Docker need Basic"
+            fix = "have Basic authentication allowed for the hosts, or use a relay such as Cntlm"
+        case "401" | "407" if proxy.username:  # tinyproxy answers a wrong password with 401
+            result, message = TrialResult.REFUSED, f"the proxy refused the login of {proxy.username} ({url})"
+            fix = "correct proxy.username and proxy.password in the inventory"
+        case "401" | "407":
+            result, message = TrialResult.REFUSED, f"the proxy requires a login ({url})"
+            fix = "set proxy.username and proxy.password in the inventory"
+        case _ if status.startswith("2") or status in ("404", "500", "502", "503", "504"):
+            result = TrialResult.ACCEPTED
+            message = f"the proxy {'accepted the login' if proxy.username else 'answers'} ({url})"
+        case _:
+            result = TrialResult.FORBIDDEN
+            message = f"the proxy answers ({url}), but forbids the test address {TARGET} with status {status}"
+            message += "; that does not show whether the login is right" if proxy.username else ""
+    return ProxyTrial(proxy=str(url), result=result, message=message, fix=fix)

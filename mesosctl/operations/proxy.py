@@ -1,0 +1,94 @@
+"""`proxy set` and `proxy unset`, and what `bootstrap` says about the proxy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from mesosctl.engine.step import Step
+from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
+from mesosctl.inspection import proxy_overrides, proxy_trial
+from mesosctl.operations.base import Plan, StepsOperation
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.report import Report
+from mesosctl.tasks import Stage
+from mesosctl.tasks.proxy import tools
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.text import host_list
+
+STEP = Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources)
+"""The settings of every tool, and the restart of a running Docker engine that has not read its own."""
+
+Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
+
+
+class SetProxy(StepsOperation):
+    """Tries the new settings before it writes them: a wrong password would cut every tool off."""
+
+    def __init__(self) -> None:
+        super().__init__(action="proxy set", steps=[STEP], question="Write these proxy settings?")
+
+    def plan(self, context: Context) -> Plan:
+        with context.run() as run:
+            run.gather()
+            trials = list(grouped(proxy_trial.gather(run)))
+        refusals = [
+            Refusal("proxy-login", hosts, trial.message, trial.fix, may_be_accepted=True)
+            for hosts, trial in trials
+            if trial.result is TrialResult.REFUSED
+        ]
+        refuse(refusals, context.accepted, command=self.action)
+        for hosts, trial in trials:
+            if trial.result is not TrialResult.ACCEPTED:
+                _warn(context, hosts, trial)
+        warn(context, overrides=True)
+        return super().plan(context)
+
+
+class UnsetProxy(StepsOperation):
+    def __init__(self) -> None:
+        question = "Restore the previous proxy settings?"
+        super().__init__(action="proxy unset", steps=[STEP], question=question, revert=True)
+
+
+def warn(context: Context, *, overrides: bool) -> None:
+    """Warn about the inventory's settings, and with `overrides` about files on the hosts that take precedence."""
+    for warning in tools.warnings(context.cluster):
+        context.events.warn(f"warning: {warning}")
+    if not (overrides and context.cluster.proxy.configured):
+        return
+    with context.run() as run:
+        run.gather()
+        by_host = proxy_overrides.gather(run)
+    for hosts, override in grouped(by_host):
+        if override.tool != "maven":  # the run itself repairs that
+            _warn(context, hosts, override)
+
+
+def explain_failures(context: Context, report: Report) -> None:
+    """If downloads failed because the proxy refuses the login, say so in the report. Package managers only print a
+    status, which could be the mirror's as well."""
+    proxy = context.cluster.proxy
+    failures = {name: each for name, each in report.failures.items() if each.cause in proxy_trial.DOWNLOAD_FAILURES}
+    if not (failures and proxy.configured and proxy.tools.packages) or report.interrupted:
+        return
+    with context.on(context.cluster.host(next(iter(failures)))).run() as run:
+        trials = [trial for of_host in proxy_trial.gather(run).values() for trial in of_host]
+    if trial := proxy_trial.refused(trials):
+        for name, failure in failures.items():
+            report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)
+
+
+def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[str, Finding]]:
+    """Each distinct finding after the list of its hosts."""
+    hosts: dict[Finding, list[str]] = {}
+    for name, findings in by_host.items():
+        for finding in findings:
+            hosts.setdefault(finding, []).append(name)
+    return ((host_list(names, 60), finding) for finding, names in hosts.items())
+
+
+def _warn(context: Context, hosts: str, finding: ProxyTrial | ProxyOverride) -> None:
+    context.events.warn(f"warning: {hosts}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else ""))
