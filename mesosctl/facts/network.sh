@@ -4,18 +4,20 @@
 _bridge=
 case $told in *" docker_pid "*) ;; *) [ "$bridged" != 1 ] || _bridge=new ;; esac
 set -- ${SSH_CONNECTION:-}
-if [ "$deep" != 1 ] && [ -z "$_bridge" ] && [ "${3:-}" = "$own_address" ]; then
+if [ "$deep" != 1 ] && [ "${3:-}" = "$own_address" ]; then
 	note address "$3"
 else
 	ip -o address show 2>/dev/null | while read -r _ _ _ _address _; do tell address "${_address%/*}"; done
 fi
 [ -z "$own_name" ] || tell resolved "$own_name $(timeout 5 getent ahosts "$own_name" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"
 if [ -n "$_bridge" ] || [ "$bridged$deep" = 11 ]; then
-	ip -4 route show 2>/dev/null | head -n 2000 | sed "s/^/$n route /"
+	ip -4 route show 2>/dev/null | sed "s/^/$n route /; 2000q"
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
 if [ -n "$_bridge" ]; then
-	sed -n "s/^nameserver[ 	]*/$n peer /p" /etc/resolv.conf /run/systemd/resolve/resolv.conf 2>/dev/null
+	for _file in /etc/resolv.conf /run/systemd/resolve/resolv.conf; do
+		[ ! -f $_file ] || while read -r _key _address _; do [ "$_key" != nameserver ] || note peer "$_address"; done <$_file
+	done
 	# among them is this login's client or bastion, whose address sudo does not pass on
 	ss -Htn state established 2>/dev/null | awk -v n="$n" '{ sub(/:[0-9]+$/, "", $4) } !seen[$4]++ { print n, "peer", $4 }'
 	[ ! -f /etc/docker/daemon.json ] || note daemon_json "$(base64 -w 0 </etc/docker/daemon.json)"

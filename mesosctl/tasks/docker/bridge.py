@@ -68,7 +68,7 @@ def _networks(facts: Facts) -> list[IPv4Network]:
     if facts.docker_engine.running:
         return [route.network for route in facts.network.routes if DEVICE.fullmatch(route.device)]
     settings = _settings(facts)
-    if settings is None or not facts.network.addresses:
+    if settings is None or not facts.network.addresses:  # nothing is known of its network
         return []
     if any(key in settings for key in OWN_CHOICE):
         try:
