@@ -47,7 +47,10 @@ def test_packages_come_with_their_dependencies(source: str, tmp_path: Path) -> N
     for name, path in files.items():
         (place / name).write_bytes(path.read_bytes())
     index = base64.b64encode(gzip.compress(files["Packages"].read_bytes())).decode()
-    program = script("offline.sh", {"folder": str(place), "index": index}) + 'package_source apt "$folder" "$index"\n'
+    program = (
+        script("operations/offline.sh", {"folder": str(place), "index": index})
+        + 'package_source apt "$folder" "$index"\n'
+    )
     subprocess.run(["sh", "-e"], input=program, text=True, check=True, capture_output=True)
     install = ["apt-get", "-c", place / "apt.conf", "--simulate", "install", "app"]
     told = subprocess.run(install, text=True, check=True, capture_output=True).stdout

@@ -619,7 +619,7 @@ def test_packages_get_another_version_and_others_keep_theirs(box: Box, source: N
 
     def ask() -> HostPackages:
         answer = PrintedValues("x")
-        head = script("package_versions.sh", {"manager": "apt", "wanted": "ours="})
+        head = script("operations/upgrade/package_versions.sh", {"manager": "apt", "wanted": "ours="})
         for line in box.sh(assemble([TELL, head], nonce="x", write=False)).splitlines():
             answer.line(line)
         return read(answer)
