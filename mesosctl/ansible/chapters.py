@@ -23,7 +23,7 @@ from mesosctl.operations import key_files as keys
 from mesosctl.operations import removals
 from mesosctl.operations.workflow import refuse
 from mesosctl.report import Result, Status
-from mesosctl.resources.program import Lock, Mode
+from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper import tls
@@ -94,13 +94,7 @@ class Chapters:
                 fix="name the hosts as it does, or set mesosctl_host.name for each",
             ) from None
         self._execute, self._put = execute, put
-        self._lock = Lock(
-            run=self._run_id,
-            controller=lock.controller_id(),
-            seconds=LOCK_SECONDS,
-            owner=lock.owner(),
-            action="ansible",
-        )
+        self._lock = lock.host_lock(self._cluster, self._run_id, "ansible", LOCK_SECONDS)
 
     def carry_out(
         self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: ChapterPart = EVERYTHING
@@ -127,6 +121,8 @@ class Chapters:
     def _carry_out(
         self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: ChapterPart
     ) -> Done:
+        if write:
+            lock.refuse_if_locked(self._cluster)  # its locks on the hosts would be taken over
         facts = self._facts(names)
         cluster = self._with_next_tls_phase(self._prepared(names, facts, write=write), names, facts)
         refuse(cluster, {self._host.name: facts})

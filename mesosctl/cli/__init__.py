@@ -61,6 +61,7 @@ COMMANDS: dict[str, tuple[str, str]] = {
     "exec": ("exec_logs:exec_", "Run a command on the hosts."),
     "logs": ("exec_logs:logs", "Show the logs of a service from all its hosts."),
     "audit": ("audit:audit", "Show who ran what and when, and the result."),
+    "unlock": ("unlock:unlock", "Release the locks that a killed run has left on the hosts."),
     "reset": ("bootstrap:reset", "Undo everything that mesosctl changed on the hosts."),
     "lab": ("lab:lab", "Create and remove throw-away hosts on this machine."),
     "completion": ("completion:completion", "Print the shell completion script."),

@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
+from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.engine.service_log import message_of, reason
 from mesosctl.report import HostFailure, Result, Status
 from mesosctl.transport import TransportError
 
 KEEPS_EXITING = "keeps-ending"
+LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
 
 SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
@@ -42,6 +44,12 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
         "unknown-format",
         (),
         "nothing was changed; install the release of mesosctl that last changed this host, or a newer one",
+    ),
+    (
+        LOCK_LOST,
+        (),
+        "someone ran `mesosctl unlock`, the lock expired, or the host was rebooted. "
+        "Make sure that no one else is changing the cluster, then run this again",
     ),
     (
         "package-lock",
@@ -91,8 +99,10 @@ def classify_failure(host: str, result: Result) -> TransportError:
     return TransportError(cause, f"{result.resource}: {message}", host=host, fix=fix)
 
 
-def why_not_locked(host: str, reason: str, named: str = "") -> TransportError:
+def why_not_locked(host: str, reason: str, named: str = "", holder: str = "") -> TransportError:
     """The error for a host that could not be locked: another run has the lock, or it cannot be written."""
+    if holder:
+        return LockedError(host, Holder.parse(holder))
     cause, fix = _cause(reason, named) or ("locked", None)
     return TransportError(cause, reason, host=host, fix=fix)
 

@@ -22,6 +22,7 @@ from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
+from mesosctl.resources.reader import Awaited, unheard
 from mesosctl.tasks import certificate_expiry, ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos.configuration import configuration_directory
@@ -40,19 +41,20 @@ def gather(
     lock: Lock | None = None,
     deep: bool = False,
     occupants: bool = False,
+    awaited: Awaited = unheard,
 ) -> Facts:
     """The facts of a host.
 
     With a `lock` the host's lock is taken first, because a run that changes the host follows. `deep` adds what only the
     preflight check needs (memory, disk, open ports, versions, and the results of `deep_facts`). `occupants`, which
     `deep` includes, adds what the safety checks need to know about the places that `bootstrap` would take. Raises
-    TransportError if the host is locked, or if its answer is incomplete.
+    TransportError if the host is locked, or if its answer is incomplete. For `awaited` see `ResultReader`.
     """
     nonce = secrets.token_hex(8)
-    reader = FactsReader(nonce)
+    reader = FactsReader(nonce, awaited)
     execute(_program(cluster, host, nonce=nonce, lock=lock, deep=deep), reader.line)
     if reader.locked:
-        raise why_not_locked(host.name, reader.locked, reader.first("cause"))
+        raise why_not_locked(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
         raise lost(host.name)
     return with_occupants(cluster, host, reader.facts(), execute) if deep or occupants else reader.facts()
@@ -90,8 +92,9 @@ def _script() -> str:
 class FactsReader(PrintedValues):
     """Collects the lines of a facts program."""
 
-    def __init__(self, nonce: str) -> None:
+    def __init__(self, nonce: str, awaited: Awaited = unheard) -> None:
         super().__init__(nonce)
+        self._awaited = awaited
         self._clock = 0.0
 
     @property
@@ -101,6 +104,8 @@ class FactsReader(PrintedValues):
 
     def line(self, line: str) -> None:
         super().line(line)
+        if line.startswith(f"{self._prefix}awaited "):
+            self._awaited(self.first("awaited"))
         if not self._clock and self.first("clock"):
             self._clock = float(self.first("clock")) - time.time()
 

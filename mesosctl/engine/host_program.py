@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 
 from mesosctl.engine.failure_causes import classify_failure, lost, why_not_locked
 from mesosctl.resources.program import Lock, Mode, compile_program
-from mesosctl.resources.reader import Finished, ResultReader, Started, unheard
+from mesosctl.resources.reader import Awaited, Finished, ResultReader, Started, unheard
 from mesosctl.resources.types import Resource
 
 Execute = Callable[[str, Callable[[str], None]], None]
@@ -34,6 +34,7 @@ class HostProgram:
         dirty: frozenset[str] = frozenset(),
         started: Started = unheard,
         finished: Finished = unheard,
+        awaited: Awaited = unheard,
     ) -> None:
         nonce = secrets.token_hex(8)
         self._host = host
@@ -41,7 +42,14 @@ class HostProgram:
             resources, mode, nonce=nonce, step_timeout=step_timeout, lock=lock, unlock=unlock, dirty=dirty
         )
         self.reader = ResultReader(
-            resources, nonce, revert=mode.revert, diff=mode.diff, mask=mask, started=started, finished=finished
+            resources,
+            nonce,
+            revert=mode.revert,
+            diff=mode.diff,
+            mask=mask,
+            started=started,
+            finished=finished,
+            awaited=awaited,
         )
 
     def run(self, execute: Execute) -> ResultReader:
@@ -50,7 +58,7 @@ class HostProgram:
         reader = self.reader
         execute(self._program, reader.line)
         if reader.locked:
-            raise why_not_locked(self._host, reader.locked, reader.cause)
+            raise why_not_locked(self._host, reader.locked, reader.cause, reader.holder)
         if reader.failed:
             raise classify_failure(self._host, reader.failed)
         if not reader.complete:

@@ -1,25 +1,38 @@
 """Locks that allow one operation at a time on a cluster.
 
-There are two: a file lock on the controller, which ends with the process that holds it, and a lock with owner and
-expiry on every host (`lock` in resources/prelude.sh). A host's lock that was left by a killed run of this controller is
-taken over at once, because the file lock proves that no such run is alive; one of another controller is respected until
-it expires.
+There are two: a file lock on the control machine, which ends with the process that holds it, and a lock with owner and
+expiry on every host (resources/lock.sh). A host's lock that was left by a killed run with the same file lock is taken
+over at once, because the file lock proves that no such run is alive. Any other is respected until it expires, or until
+`mesosctl unlock` releases it.
 """
 
 from __future__ import annotations
 
 import fcntl
 import getpass
+import hashlib
 import os
+import shlex
 import socket
 import time
 import uuid
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import replace
 from pathlib import Path
+from typing import TextIO
 
+from mesosctl.engine.failure_causes import LOCK_LOST, why_not_locked
+from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.resources.program import Lock
+from mesosctl.resources.reader import unheard
+from mesosctl.transport import TransportError
+
+CUT_OFF = ("interrupted", "timeout", "connection-lost")
+"""Causes of a failure after which a program may still work on the host. It releases the lock when it ends."""
 
 
 class ControllerLock:
@@ -32,16 +45,7 @@ class ControllerLock:
         path = ClusterState(cluster.state_dir).lock
         path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
         self._file = path.open("a+")
-        try:
-            fcntl.flock(self._file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except BlockingIOError:
-            self._file.seek(0)
-            holder = self._file.read().strip()
-            self._file.close()
-            raise RefusedError(
-                f"another mesosctl is working on the cluster {cluster.name}: {holder or 'it just started'}",
-                fix="wait until it has ended",
-            ) from None
+        _flock(self._file, fcntl.LOCK_EX, cluster)
         self._file.truncate(0)
         self._file.write(
             f"{action} by {owner()}, process {os.getpid()}, run {run_id}, since {time.strftime('%H:%M:%S')}\n"
@@ -52,18 +56,97 @@ class ControllerLock:
         self._file.close()
 
 
+def refuse_if_locked(cluster: Cluster) -> None:
+    """Raise RefusedError if a process of this machine holds the controller's lock."""
+    with suppress(FileNotFoundError), ClusterState(cluster.state_dir).lock.open() as file:
+        _flock(file, fcntl.LOCK_SH, cluster)
+
+
+def _flock(file: TextIO, kind: int, cluster: Cluster) -> None:
+    try:
+        fcntl.flock(file, kind | fcntl.LOCK_NB)
+    except BlockingIOError:
+        with file:
+            file.seek(0)
+            holder = file.read().strip()
+        raise RefusedError(
+            f"another mesosctl is working on the cluster {cluster.name}: {holder or 'it just started'}",
+            fix="wait until it has ended",
+        ) from None
+
+
 class ClusterLock:
     """The locks of one operation: the controller's from construction until `release`, and those that its runs take on
-    hosts, which last `seconds` unless a program renews them."""
+    hosts, which last `seconds` unless a program renews them. `warn` gets what the operator should know at once."""
 
-    def __init__(self, cluster: Cluster, run_id: str, action: str, seconds: int) -> None:
+    def __init__(
+        self, cluster: Cluster, run_id: str, action: str, seconds: int, warn: Callable[[str], None] = unheard
+    ) -> None:
         self._controller = ControllerLock(cluster, run_id, action)
-        self.on_host = Lock(run=run_id, controller=controller_id(), seconds=seconds, owner=owner(), action=action)
+        self.on_host = host_lock(cluster, run_id, action, seconds)
+        self.warn = warn
         self.hosts: dict[str, Host] = {}
-        """The hosts whose lock has yet to be released, by name."""
+        """The hosts whose lock may have yet to be released, by name."""
+        self.held: set[str] = set()
+        """Those of them that are known to be locked. An operation that reboots a host removes it from here."""
+        self._lost_on = ""
+
+    @contextmanager
+    def during(self, host: Host, *, unlock: bool = False) -> Iterator[Lock]:
+        """The lock for one program, which the body runs. Raises TransportError once any host's lock has been lost."""
+        if self._lost_on:
+            raise why_not_locked(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
+        was_held = host.name in self.held
+        self.hosts[host.name] = host
+        self.held.discard(host.name)
+        try:
+            yield replace(self.on_host, held=was_held)
+        except TransportError as error:
+            if error.cause == LOCK_LOST:
+                self._lost_on = host.name
+            if error.cause == LOCK_LOST or isinstance(error, LockedError):
+                del self.hosts[host.name]
+            elif was_held and not unlock and error.cause not in CUT_OFF:
+                self.held.add(host.name)
+            raise
+        if unlock:
+            del self.hosts[host.name]
+        else:
+            self.held.add(host.name)
+
+    def awaiting(self, host: Host, holder: str) -> None:
+        """Tell the operator that a host waits for a program that an interrupted run has left."""
+        leftover = Holder.parse(holder)
+        self.warn(f"{host.name}: waiting up to 2 minutes for {leftover.work}, left by {leftover}")
 
     def release(self) -> None:
         self._controller.release()
+
+
+def host_lock(cluster: Cluster, run_id: str, action: str, seconds: int) -> Lock:
+    """The lock that a run of this process takes on a host."""
+    # Runs with another state folder do not share the file lock, so they count as another controller.
+    file = hashlib.sha256(os.fsencode(ClusterState(cluster.state_dir).lock.resolve())).hexdigest()[:8]
+    controller = f"{_machine()}-{os.getuid()}-{file}"
+    return Lock(run=run_id, controller=controller, seconds=seconds, owner=owner(), action=action, client=os.getpid())
+
+
+def release_program(run_id: str) -> str:
+    """The step that releases a run's lock on a host. It prints `held_by` if a program of the run is still at work."""
+    return f"unlock {shlex.quote(run_id)}\n"
+
+
+def is_running_here(holder: Holder) -> bool:
+    """Whether a live process of this machine has that lock, whatever its user and state folder."""
+    if not holder.client or not holder.controller.startswith(f"{_machine()}-"):
+        return False
+    try:
+        os.kill(holder.client, 0)
+    except PermissionError:
+        return True
+    except (ProcessLookupError, OverflowError):
+        return False
+    return holder.client != os.getpid()
 
 
 def owner() -> str:
@@ -71,10 +154,10 @@ def owner() -> str:
     return f"{getpass.getuser()}@{socket.gethostname()}"
 
 
-def controller_id() -> str:
-    """An id of this machine and user, the same in every run: only they share the controller's lock file."""
+def _machine() -> str:
+    """An id of this machine. It includes the name, because containers of one image may share a machine id."""
     try:
         machine = Path("/etc/machine-id").read_text().strip()
     except OSError:
         machine = ""
-    return f"{machine or format(uuid.getnode(), 'x')}-{os.getuid()}"
+    return hashlib.sha256(f"{machine or uuid.getnode()} {socket.gethostname()}".encode()).hexdigest()[:16]

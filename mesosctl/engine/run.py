@@ -11,18 +11,19 @@ import threading
 import time
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import dataclass
 from functools import partial
 from types import TracebackType
 
-from mesosctl.engine import upload
+from mesosctl.engine import probe, upload
 from mesosctl.engine.failure_causes import failure_of
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import HostProgram
-from mesosctl.engine.lock import ClusterLock
-from mesosctl.errors import RefusedError
+from mesosctl.engine.lock import ClusterLock, release_program
+from mesosctl.engine.lock_holder import Holder, LockedError, locked_out
 from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
 from mesosctl.report import (
@@ -36,14 +37,14 @@ from mesosctl.report import (
     Status,
     new_run_id,
 )
-from mesosctl.resources.program import PLAN, Mode, compile_program
+from mesosctl.resources.program import PLAN, Lock, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Delivery, Resource
+from mesosctl.text import host_list
 from mesosctl.transport import Connection, Transport, TransportError
 
 FACTS_STAGE = "facts"
-CUT_OFF = ("interrupted", "timeout", "connection-lost")
-"""Causes of a failure after which a program may still work on the host. Its lock stays."""
+UNLOCK_TIMEOUT = 60.0
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -128,29 +129,29 @@ class Run:
         Raises RefusedError, before anything is changed, if another run has the lock of a host.
         """
 
+        holders: dict[str, Holder] = {}
+
         def work(host: Host) -> None:
-            lock = None if host.name in unlocked else self._lock
-            execute = partial(self._execute, host)
-            self.facts[host.name] = gather(self.cluster, host, execute, lock=lock.on_host if lock else None, deep=deep)
-            if lock:
-                lock.hosts[host.name] = host
+            execute, awaited = partial(self._execute, host), partial(self._awaiting, host)
+            try:
+                with self._locking(host, writes=host.name not in unlocked) as lock:
+                    self.facts[host.name] = gather(self.cluster, host, execute, lock=lock, deep=deep, awaited=awaited)
+            except LockedError as error:
+                holders[host.name] = error.holder
+                raise
 
         if not deep:
             self._take_from_survey()
         self.on_hosts(FACTS_STAGE, [host for host in self.alive if deep or not self._is_surveyed(host)], work)
         self.report.seconds = time.monotonic() - self._started
-        locked = [host for host in self.report.hosts.values() if host.failure and host.failure.cause == "locked"]
-        if locked:
-            raise RefusedError(
-                "another run is working on this cluster: "
-                + "; ".join(f"{host.host}: {host.failure.message}" for host in locked if host.failure),
-                fix="wait for it, or for its lock to expire; `mesosctl audit` shows the runs of this machine",
-            )
+        if holders and self._lock:
+            in_order = {host.name: holders[host.name] for host in self.hosts if host.name in holders}
+            raise locked_out(in_order, self._lock.on_host.controller)
 
     def _is_surveyed(self, host: Host) -> bool:
         """Whether the survey has the host's facts, and its lock if this run needs that."""
         is_known = self._survey is not None and host.name in self._survey.facts
-        return is_known and (not self._lock or host.name in self._lock.hosts)
+        return is_known and (not self._lock or host.name in self._lock.held)
 
     def _take_from_survey(self) -> None:
         survey = self._survey
@@ -211,7 +212,7 @@ class Run:
 
         With `unlock` a final run releases the host's lock at the end. Raises TransportError.
         """
-        lock, unlock = self._lock if mode.write else None, unlock and self._final
+        unlock = unlock and self._final
         report = self.report.hosts[host.name]
         results = self.at(host, stage).results
 
@@ -228,31 +229,25 @@ class Run:
 
         if mode.write and not mode.revert:
             self._upload(host, stage, resources)
-        program = HostProgram(
-            host.name,
-            resources,
-            mode,
-            mask=self.mask,
-            step_timeout=self.options.step_timeout,
-            lock=lock.on_host if lock else None,
-            unlock=unlock,
-            dirty=self._dirty.get(host.name, frozenset()),
-            started=started,
-            finished=finished,
-        )
-        try:
-            reader = program.run(partial(self._execute, host))
-        except TransportError as error:
-            if lock and error.cause in CUT_OFF:
-                lock.hosts.pop(host.name, None)
-            raise
-        finally:
-            results.extend(program.reader.skipped())
+        with self._locking(host, writes=mode.write, unlock=unlock) as lock:
+            program = HostProgram(
+                host.name,
+                resources,
+                mode,
+                mask=self.mask,
+                step_timeout=self.options.step_timeout,
+                lock=lock,
+                unlock=unlock,
+                dirty=self._dirty.get(host.name, frozenset()),
+                started=started,
+                finished=finished,
+                awaited=partial(self._awaiting, host),
+            )
+            try:
+                reader = program.run(partial(self._execute, host))
+            finally:
+                results.extend(program.reader.skipped())
         report.notes += [note for note in reader.notes if note not in report.notes]
-        if lock and unlock:
-            lock.hosts.pop(host.name, None)
-        elif lock:
-            lock.hosts[host.name] = host
 
     def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:
         """What a host would change, without a trace in the report. Any host of the cluster. Raises TransportError."""
@@ -315,19 +310,39 @@ class Run:
                 self.connection(host).put(source, file.path, timeout=self.options.host_timeout)
             sent += file.size
 
+    def _locking(self, host: Host, *, writes: bool, unlock: bool = False) -> AbstractContextManager[Lock | None]:
+        if not (self._lock and writes):
+            return nullcontext()
+        self.connection(host)  # a host that cannot be reached gets no lock to release
+        return self._lock.during(host, unlock=unlock)
+
+    def _awaiting(self, host: Host, holder: str) -> None:
+        if self._lock:
+            self._tell(partial(self._lock.awaiting, host, holder))
+
     def _unlock(self) -> None:
         lock = self._lock
-        locked = [host for host in self.hosts if lock and host.name in lock.hosts]
-        if not lock or not locked:
+        if not lock:
             return
-        program = compile_program([], Mode(write=True), nonce="-", step_timeout=1, lock=lock.on_host, unlock=True)
+        unreleased: set[str] = set()
 
         def work(host: Host) -> None:
+            try:
+                answer = probe.ask_one(
+                    self, host, release_program(lock.on_host.run), PrintedValues, timeout=UNLOCK_TIMEOUT
+                )
+            except TransportError:
+                unreleased.add(host.name)
+            else:
+                if holder := answer.first("held_by"):
+                    busy = f"{host.name} is still working on {Holder.parse(holder).work}; its lock will end with that"
+                    self._tell(partial(lock.warn, busy))
             del lock.hosts[host.name]
-            with suppress(TransportError):  # the lock of a host that is gone expires
-                self._execute(host, program, lambda line: None)
+            lock.held.discard(host.name)
 
-        self.on_hosts("unlock", locked, work, told=False)
+        self.on_hosts("unlock", [host for host in self.hosts if host.name in lock.hosts], work, told=False)
+        if names := host_list((host.name for host in self.hosts if host.name in unreleased), 60):
+            lock.warn(f"{names} could not be reached, and may still be locked for other machines: mesosctl unlock")
 
     def _hang_up(self, host: str) -> None:
         connection = self._connections.pop(host, None)

@@ -34,5 +34,5 @@ else
 	recent | as file
 	tail -n 0 -F "$file" 2>/dev/null | as file &
 	of_unit --follow | as journal &
-	while sleep 10; do echo; done
+	while command sleep 10; do echo; done
 fi

@@ -90,7 +90,8 @@ def _locked_and_audited(context: Context, hosts: Sequence[Host]) -> Iterator[Non
     cluster, ledger, started = context.cluster, context.ledger, time.monotonic()
     record = Report(run_id=new_run_id(), cluster=cluster.name, action=context.action)
     record.hosts = {host.name: HostReport(host=host.name) for host in hosts}
-    lock = ledger.lock = ClusterLock(cluster, record.run_id, record.action, int(context.options.host_timeout) + 60)
+    seconds = int(context.options.host_timeout) + 60
+    lock = ledger.lock = ClusterLock(cluster, record.run_id, record.action, seconds, context.events.warn)
     mask = Mask(cluster)
     failure: BaseException | None = None
     with ExitStack() as stack:

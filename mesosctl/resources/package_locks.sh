@@ -39,7 +39,5 @@ patiently() {
 		[ "$_held" = "$_named" ] || say "$_step" begin "waits for $_held"
 		_named=$_held
 		sleep 2
-		# ends the program if the connection is gone
-		echo
 	done
 }

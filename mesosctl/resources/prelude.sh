@@ -25,7 +25,7 @@ cd /
 # has failed.
 say() {
 	told="$told$n $1 $2 ${3-}$nl"
-	case $2 in begin | failed) speak ;; changed) log_change "$1" ;; esac
+	case $2 in begin) note_step "$1"; speak ;; failed) speak ;; changed) log_change "$1" ;; esac
 }
 
 # log_change INDEX: adds a line to the host's log of changes, which `mesosctl audit --all` reads: the time, `by` (run,
@@ -169,42 +169,6 @@ label() {
 
 # temporary PATH: sets t, the name that new content is written to.
 temporary() { t=${1%/*}/.${1##*/}.mesosctl-new; }
-
-# lock RUN CONTROLLER SECONDS OWNER: takes or renews the host's lock. A lock of the same controller is taken over: the
-# controller's own lock file says that no other run of it is alive; a program it left behind is waited for.
-# Sets now, and clock unless it had to wait: the facts need the time too.
-lock() {
-	known_format
-	clock=$(date +%s.%N)
-	now=${clock%.*}
-	_line="$1 $2 $((now + $3)) $$ $4"
-	if [ ! -f $L ] && (set -C && printf '%s\n' "$_line" >$L) 2>/dev/null; then return; fi
-	_run= _controller= _until=0 _pid=0 _owner=
-	read -r _run _controller _until _pid _owner <$L || :
-	if [ "$_run" != "$1" ]; then
-		if [ "$_controller" = "$2" ]; then
-			_waited=0
-			while [ "${_pid:-0}" -gt 1 ] && kill -0 "$_pid" 2>/dev/null; do
-				[ $_waited -lt 120 ] || fail lock "a program of the interrupted run $_run still works here (process $_pid)"
-				sleep 1
-				clock=
-				_waited=$((_waited + 1))
-			done
-		elif [ "${_until:-0}" -gt "$now" ]; then
-			fail lock "it is locked by $_owner (run $_run) for another $((_until - now)) seconds"
-		fi
-	fi
-	{ printf '%s\n' "$_line" >$L.new && mv $L.new $L; } 2>/dev/null && return
-	# the same again, by a program that says what is wrong
-	_out=$({ printf '%s\n' "$_line" | tee $L.new >/dev/null && mv $L.new $L; } 2>&1) || fail lock "$_out"
-}
-
-# unlock RUN: releases the lock if it is ours.
-unlock() {
-	_run=
-	[ ! -f $L ] || read -r _run _ <$L || :
-	[ "$_run" != "$1" ] || rm -f $L
-}
 
 # files PATHS: reads the state of all files and directories of a batch at once.
 files() {

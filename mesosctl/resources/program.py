@@ -7,6 +7,7 @@ with a random nonce, because login shells print what they like:
 
     NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
     NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS
+    NONCE held_by|awaited LOCK
     NONCE end
 
 INDEX counts the resources from 0, or is `lock` where the host is locked.
@@ -40,7 +41,7 @@ from mesosctl.resources.types import (
     SettingLine,
 )
 
-PARTS = ("prelude", "directories", "file_checks", "package_locks", "packages", "strangers", "services")
+PARTS = ("prelude", "directories", "file_checks", "package_locks", "packages", "strangers", "services", "lock")
 """The files of the prelude."""
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
@@ -77,7 +78,7 @@ class Lock:
 
     `run` and `controller` identify the run and the machine it is started from, `seconds` is how long the lock
     lasts without being renewed, `owner` is what others are shown. `action` is what the host's log of changes calls
-    the run.
+    the run, and `client` is its process on that machine.
     """
 
     run: str
@@ -85,6 +86,9 @@ class Lock:
     seconds: int
     owner: str
     action: str = ""
+    client: int = 0
+    held: bool = False
+    """The run has this host's lock already. If the lock is gone, the program fails instead of taking it again."""
 
 
 def compile_program(
@@ -100,7 +104,7 @@ def compile_program(
     """The program for one host and stage.
 
     `step_timeout` is in seconds for one package or service step. `dirty` names services that earlier stages of a dry
-    run would restart. With `unlock` the lock is released at the end.
+    run would restart. With `unlock` the lock is released when the program ends, also if it fails.
     """
     body = [f"d={int(mode.diff)} limit={step_timeout} dirty={_q(' '.join(sorted(dirty)))}\nopen_state\n"]
     if lock and mode.write:
@@ -123,10 +127,9 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
     `NONCE end` at the end of the output."""
     parts = ["main() {\n", f"n={nonce} w={int(write)}\n"]
     if lock:
-        parts.append(f"lock {_words(lock.run, lock.controller, str(lock.seconds), lock.owner)}\n")
+        words = (lock.run, lock.controller, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
+        parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_words(*map(str, words))}\n")
     parts += body
-    if lock and unlock:
-        parts.append(f"unlock {_q(lock.run)}\n")
     parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null\n')
     return "".join([_prelude(frozenset().union(*map(_calls, parts))), *parts])
 

@@ -16,6 +16,7 @@ SECRET = "content differs; it is secret and not shown"
 
 Started = Callable[[int, str], None]
 Finished = Callable[[int, Result], None]
+Awaited = Callable[[str], None]
 
 
 def unheard(*_: object) -> None:
@@ -27,7 +28,8 @@ class ResultReader:
 
     `diff`: the program sends old content (`Mode.diff`), so that diffs can be made. `started` is called with the index
     of a step that begins and may take long, and with what it waits for ("" while it works), `finished` with index and
-    result. `mask` hides secrets in all text from the host.
+    result, `awaited` with the holder of the lock if its program is waited for. `mask` hides secrets in all text from
+    the host.
     """
 
     def __init__(
@@ -40,6 +42,7 @@ class ResultReader:
         diff: bool = True,
         started: Started = unheard,
         finished: Finished = unheard,
+        awaited: Awaited = unheard,
     ) -> None:
         self.resources = resources
         self._prefix = f"{nonce} "
@@ -48,6 +51,7 @@ class ResultReader:
         self._mask = mask
         self._started = started
         self._finished = finished
+        self._awaited = awaited
         self._old: dict[int, str] = {}
         self._out: dict[str, list[str]] = {}
         self._actions: dict[int, frozenset[Action]] = {}
@@ -59,6 +63,8 @@ class ResultReader:
         """Id of the cause for which the program ended early, if known."""
         self.locked = ""
         """Why the host could not be locked, "" if it was."""
+        self.holder = ""
+        """Who has the lock instead; see `engine.lock_holder`."""
         self.failed: Result | None = None
         self.notes: list[str] = []
         self.members: dict[int, str] = {}
@@ -74,6 +80,10 @@ class ResultReader:
             self.complete = True
         elif index == "cause":
             self.cause = kind
+        elif index == "held_by":
+            self.holder = rest
+        elif index == "awaited":
+            self._awaited(rest)
         elif kind == "out":
             self._out.setdefault(index, []).append(text)
         elif index == "lock":

@@ -71,7 +71,7 @@ dismiss() {
 		while kill -0 "$_pid" 2>/dev/null; do
 			if [ $_tries -ge 120 ]; then kill -s KILL "$_pid"; elif [ $((_tries % 20)) = 0 ]; then kill "$_pid"; fi
 			_tries=$((_tries + 1))
-			sleep 0.5
+			command sleep 0.5
 		done
 	done
 }

@@ -253,17 +253,14 @@ def test_a_second_run_from_another_machine_is_refused(
     process = start(ready, prefix=elsewhere, MESOSCTL_STATE=str(tmp_path / "state"))
     said, _ = process.communicate(timeout=60)
     assert process.returncode == 4, said
-    for host in SERVERS:
-        assert re.search(
-            rf"{host}: it is locked by \w+@{socket.gethostname()} \(run \S+\) for another \d+ seconds", said
-        )
+    assert re.search(rf"h1-h3 are locked by \w+@{socket.gethostname()} for bootstrap since ", said), said
     assert content(ready) == before
 
 
 def test_a_lock_of_another_machine_ends(ready: Cluster) -> None:
     ready.sh("h1", f"echo another-run another-machine $(($(date +%s) + 600)) 1 eve@elsewhere >{LOCK}")
     refused = ready.mesosctl("bootstrap", "--yes", expect=4).stderr
-    assert "h1: it is locked by eve@elsewhere" in refused
+    assert "h1 is locked by eve@elsewhere" in refused
     assert holder(ready, "h1") == "another-run"
     assert holder(ready, "h2") == "", "the other hosts' locks are given back"
     ready.sh("h1", f"echo another-run another-machine $(($(date +%s) - 1)) 1 eve@elsewhere >{LOCK}")

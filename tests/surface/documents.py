@@ -59,6 +59,9 @@ TOUR = """
 0 verify: -k zookeeper
 0 exec: -- true
 1 exec: -- false
+0 exec: -- 'echo run elsewhere 9999999999 1 eve >/run/mesosctl.lock'
+0 unlock: --yes
+1 unlock: -i closed.yaml
 0 logs: zookeeper
 0 bundle show: bundle.tar --files
 2 drain: h1 --dry-run

@@ -20,7 +20,7 @@ CALLS = {
 """By kind of id: the classes and functions that take one as their first argument."""
 VARIABLES = {
     "refusal": ("LOST_APPS", "LOST_SETTINGS", "FOREIGN_IDS"),
-    "cause": ("SIGNS", "cause", "KEEPS_EXITING", "NO_SPACE", "EXIT_STATUS"),
+    "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "NO_SPACE", "EXIT_STATUS"),
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 
 from mesosctl.engine import run
 from mesosctl.engine.host_program import HostProgram
+from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.facts import Facts, assumed
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import TransportError, ssh
@@ -23,7 +24,9 @@ class FakeHost:
 
     def take_lock(self, name, lock):
         if lock and self.lock not in ("", lock.run):
-            raise TransportError("locked", f"it is locked by {self.lock}", host=name)
+            raise LockedError(name, Holder(run=self.lock, owner="eve@elsewhere"))
+        if lock and lock.held and not self.lock:
+            raise TransportError("lock-lost", "this run has lost its lock", host=name)
         self.lock = lock.run if lock else self.lock
 
 
@@ -64,7 +67,10 @@ class FakeHosts(dict):
         def execute(program, on_line, **_):
             if f"\nunlock {fake.lock}\n" in program:
                 fake.lock = ""
-            on_line(f"{program.partition('main() {')[2].split()[0].removeprefix('n=')} end")
+            nonce = program.partition("main() {")[2].split()[0].removeprefix("n=")
+            if fake.lock and "\n! read_lock || say_holder" in program:
+                on_line(f"{nonce} held_by {fake.lock}|elsewhere|1|300|60||eve@elsewhere|upgrade|")
+            on_line(f"{nonce} end")
 
         return Mock(run=execute)
 

@@ -143,6 +143,38 @@ def test_hosts_stay_locked_between_the_runs_of_an_operation(mesosctl, hosts, mon
     assert (record["result"], hosts.locked) == ("ok", [])
 
 
+def test_an_operation_that_has_lost_a_lock_stops_on_all_hosts(mesosctl, hosts, monkeypatch):
+    def unlock_one(cluster):
+        hosts["m1"].lock = ""
+        hosts.written.clear()
+
+    prepare("--rotate")
+    monkeypatch.setattr(secure, "_give_data", unlock_one)
+    done = mesosctl("secure --rotate -y --parallel 1", 1)
+    assert "lost its lock" in done.out + done.err
+    assert (hosts.written, hosts.locked) == ([], [])
+
+
+def test_unlock_shows_asks_releases_and_is_audited(mesosctl, hosts, monkeypatch):
+    hosts["m1"].lock = hosts["m2"].lock = "other"
+    assert "are locked by eve@elsewhere for upgrade since " in mesosctl("unlock -n", 2).out
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: False)
+    mesosctl("unlock", 4)
+    assert hosts.locked == ["m1", "m2"]
+    document = json.loads(mesosctl("unlock -y -o json").out)
+    assert (document["locks"][0]["hosts"], document["released"], hosts.locked) == (["m1", "m2"], ["m1", "m2"], [])
+    assert {"lock of eve@elsewhere (run other)": ["m1", "m2"]} in [record["changes"] for record in audit(mesosctl)]
+    assert mesosctl("unlock").out == "no host is locked\n"
+
+
+def test_unlock_releases_the_hosts_that_it_reaches(mesosctl, hosts):
+    hosts["m1"].lock = hosts["m2"].lock = "other"
+    hosts["m2"].is_up = False
+    assert "m2: unreachable" in mesosctl("unlock -y", 1).err
+    assert hosts.locked == ["m2"]
+
+
 def test_a_run_without_a_question_gathers_the_facts_once(mesosctl, hosts):
     mesosctl("bootstrap -y")
     assert sorted(hosts.gathered) == sorted(host.name for host in cluster().hosts)

@@ -6,6 +6,7 @@ import re
 import time
 from collections.abc import Iterator
 
+from mesosctl.engine.lock_holder import UNLOCK
 from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.model import Role, SelinuxMode
 from mesosctl.tasks import components, java
@@ -34,7 +35,7 @@ def _lock(view: HostView) -> CheckResult:
     now = time.time() + view.facts.clock
     if expiry.isdigit() and int(expiry) > now:
         message = f"{owner} works on it (run {run}), for at most another {int(expiry) - now:.0f} seconds"
-        return view.warning("lock", message, "wait until that run has ended")
+        return view.warning("lock", message, UNLOCK)
     return view.ok("lock", f"left by {owner} (run {run}), and expired: the next run takes it over" if run else "free")
 
 

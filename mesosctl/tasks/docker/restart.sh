@@ -55,7 +55,7 @@ reload() {
 	kill -HUP "$(daemon_pid)" || return
 	for _ in 1 2 3 4 5 6 7 8 9 10; do
 		! live_restore "$1" || return 0
-		sleep 1
+		command sleep 1
 	done
 	return 1
 }
@@ -113,7 +113,7 @@ settle() {
 	_ids=$(cat "$R/running" 2>/dev/null)
 	_waited=0
 	while _lost=$(lost "$_ids") && [ -n "$_lost" ] && [ $_waited -lt 60 ]; do
-		sleep 1
+		command sleep 1
 		_waited=$((_waited + 1))
 	done
 	put_back && rm -rf "$R" || return

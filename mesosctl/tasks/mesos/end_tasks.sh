@@ -28,7 +28,7 @@ end_agent() {
 		_agent=$(/etc/init.d/mesos-agent status | sed -n 's/.* runs as process \([0-9]*\).*/\1/p')
 	fi
 	if [ "${_agent:-0}" -gt 1 ] && kill -s USR1 "$_agent"; then
-		for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 "$_agent" 2>/dev/null || break; sleep 1; done
+		for _ in 1 2 3 4 5 6 7 8 9 10; do kill -0 "$_agent" 2>/dev/null || break; command sleep 1; done
 	fi
 	unit mesos-agent "$manager"
 	[ -z "$loaded" ] || control "$manager" stop mesos-agent || return
@@ -38,7 +38,7 @@ end_agent() {
 		[ -n "$_left" ] || return 0
 		# shellcheck disable=SC2086 # several processes
 		kill -s KILL $_left 2>/dev/null
-		sleep 0.5
+		command sleep 0.5
 	done
 	echo "processes of tasks do not end: $_left"
 	return 1

@@ -99,7 +99,7 @@ zk_stop() {
 			echo "the server still runs after the service zookeeper was stopped"
 			return 1
 		fi
-		sleep 0.5
+		command sleep 0.5
 		_tries=$((_tries + 1))
 	done
 }
