@@ -54,6 +54,9 @@ TOUR = """
 0 app list:
 0 app show: web
 2 app destroy: web --dry-run
+0 volume list:
+1 volume restore: absent --dry-run
+0 volume purge: --all --dry-run
 1 app scale: absent 1
 0 status:
 0 verify: -k zookeeper
