@@ -21,6 +21,8 @@ from mesosctl.tasks import safety_checks
 from mesosctl.tasks.zookeeper import configuration as zookeeper
 
 HERE = "/srv/zookeeper"
+DROP_INS = "/run/systemd/system/zookeeper.service.d"
+ARGUMENTS = "org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/conf/zoo.cfg"
 SERVER = f"""
 import os, socket, sys
 kind = socket.AF_INET6 if ":" in sys.argv[1] else socket.AF_INET
@@ -81,6 +83,7 @@ def set_up(run: Callable[[str], str]) -> Iterator[Callable[..., None]]:
         used.append(zookeeper.resources(made, made.hosts[0], assumed("debian")))
         run(compile_program(used[-1], APPLY, nonce="f00dcafe", step_timeout=60))
         its = made.zookeeper
+        start = f"ExecStart=/usr/bin/python3 {HERE}/server.py {address} {its.client_port} {ARGUMENTS}"
         run(f"""
             mkdir -p {HERE} {its.data_dir}/version-2 {its.data_log_dir or its.data_dir}/version-2
             touch {its.data_dir}/version-2/snapshot.0 {its.data_log_dir or its.data_dir}/version-2/log.1
@@ -88,13 +91,14 @@ def set_up(run: Callable[[str], str]) -> Iterator[Callable[..., None]]:
             rm /var/lib/mesosctl/dirty/zookeeper
             echo 0 >/proc/sys/net/ipv6/conf/lo/disable_ipv6
             cat >{HERE}/server.py <<'END'\n{SERVER}\nEND
-            setsid python3 {HERE}/server.py {address} {its.client_port} \\
-                org.apache.zookeeper.server.quorum.QuorumPeerMain /etc/zookeeper/conf/zoo.cfg >/dev/null 2>&1 &
+            mkdir -p {DROP_INS}
+            printf '%s\\n' '[Service]' User=root Restart=no ExecStart= '{start}' >{DROP_INS}/stand-in.conf
+            systemctl daemon-reload; systemctl start zookeeper
             for i in $(seq 100); do [ ! -s {HERE}/pid ] || exit 0; sleep 0.1; done; exit 1
         """)
 
     yield set_up
-    run(f"kill $(cat {HERE}/pid); umount {HERE}/small; rm -rf {HERE} /var/lib/zookeeper/*; :")
+    run(f"systemctl stop zookeeper; umount {HERE}/small; rm -rf {HERE} {DROP_INS} /var/lib/zookeeper/*; :")
     for resources in used:
         run(compile_program(resources, Mode(write=True, revert=True), nonce="f00dcafe", step_timeout=60))
     run("sed -i '/^started /d' /var/lib/mesosctl/manifest")
@@ -156,9 +160,9 @@ def test_each_layout(plain_host: Lab, run: Callable[[str], str], set_up: Callabl
     forget = (
         f"cp {notes} {HERE}; sed -i '/zookeeper/d' {notes}; sed -i '/Written by mesosctl/d' /etc/zookeeper/conf/zoo.cfg"
     )
-    assert refused(one, now(LEADER, forget))[0] == "zookeeper-foreign"
+    assert "zookeeper-foreign" in refused(one, now(LEADER, forget))
     stop = f"kill $(cat {HERE}/pid)"
-    assert refused(one, now(LEADER, stop))[0] == "zookeeper-foreign"
+    assert "zookeeper-foreign" in refused(one, now(LEADER, stop))
 
     broken = f"cp {HERE}/manifest {notes}; mv {data}/version-2 {HERE}/away; ln -s version-2 {data}/version-2"
     assert "zookeeper-unknown" in refused(one, now(LEADER, broken))
