@@ -96,8 +96,8 @@ undirectory() {
 	if [ "$w" = 0 ]; then say "$1" ok; return; fi
 	sort_entries "$2" "$3"
 	recorded "created $2" || kept_names= # one that was created may still go with the last of them
-	if [ -n "$own_names$kept_names" ] || { [ -z "$3" ] && [ -d "$2" ]; }; then say "$1" ok "kept: not empty"; return; fi
-	[ -z "$other_names" ] || say "$1" note "$2 was kept, because it has files that the cluster did not write"
+	if [ -n "$own_names$kept_names" ]; then say "$1" ok "kept: not empty"; return; fi
+	[ -z "$other_names" ] || [ -z "$3" ] || say "$1" note "$2 was kept, because it has files that the cluster did not write"
 	forget "$1" "created $2"
 	forget "$1" "adopted $2"
 	say "$1" ok

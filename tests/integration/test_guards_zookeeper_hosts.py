@@ -142,9 +142,10 @@ def test_each_layout(plain_host: Lab, run: Callable[[str], str], set_up: Callabl
 
     other, small = f"{HERE}/other", f"{HERE}/small"
     prepare = f"mkdir -p {other}/version-2 {small}; touch {other}/version-2/log.1; mount -t tmpfs -o size=1m t {small}"
-    found = now(LEADER, prepare, cluster(replace(its, data_dir=other, data_log_dir=small), 1))
-    assert refused(cluster(replace(its, data_dir=other), 1), found) == ["zookeeper-directory"]
-    assert refused(cluster(replace(its, data_log_dir=small), 1), found) == ["zookeeper-space"]
+    run(prepare)
+    for moved, refusal in (({"data_dir": other}, "zookeeper-directory"), ({"data_log_dir": small}, "zookeeper-space")):
+        elsewhere = cluster(replace(its, **moved), 1)
+        assert refused(elsewhere, now(LEADER, asked=elsewhere)) == [refusal]
 
     others = "".join(f"echo server.{n}=10.0.0.{n}:2888:3888 >>/etc/zookeeper/conf/zoo.cfg;" for n in (2, 3))
     found = now(NOT_ALLOWED, others)

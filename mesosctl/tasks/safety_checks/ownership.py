@@ -17,12 +17,16 @@ FOREIGN_IDS = {
     "": "service-foreign",
 }
 """The id of the refusal by service, and that of all other services."""
+SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
+"""Refusals of other checks that concern the same files as one of these."""
 
 
 def refusals(facts: Mapping[str, Facts], earlier: Iterable[Refusal]) -> Iterator[Refusal]:
     """Hosts with the same occupants share a refusal. Nothing is offered for acceptance where one of the `earlier`
     refusals, which know the program, has ruled that out."""
-    final = {(refusal.id, refusal.where) for refusal in earlier if not refusal.may_be_accepted}
+    final = {
+        (SAME_SUBJECT.get(refusal.id, refusal.id), refusal.where) for refusal in earlier if not refusal.may_be_accepted
+    }
     hosts: dict[Refusal, list[str]] = {}
     for name, host_facts in facts.items():
         for refusal in _of_host(host_facts.ownership.occupants):
