@@ -48,7 +48,8 @@ inspect() {
 enter() {
 	[ -f $MANIFEST ] || return 0
 	sed -n -E 's#^(created|adopted) (/(var|srv|data|mnt)(/.*)?)$#\2#p' $MANIFEST | sort -u | while read -r path; do
-		[ ! -d "$path" ] || [ -L "$path" ] || settle "$path/$1" "$NOTES/$1" 2>/dev/null # a test may have filled the disk
+		if [ ! -d "$path" ] || [ -L "$path" ]; then continue; fi
+		settle "$path/$1" "$NOTES/$1" 2>/dev/null || rm -rf "${path:?}/$1" # a test may have filled the disk
 	done
 }
 
