@@ -4,20 +4,33 @@
 
 # docker_installed: sets _engines, the installed engines among the usual packages of Debian as `NAME VERSION`, and _cli,
 # which is not empty if docker-cli is installed. It reads dpkg's database and then its journal, as dpkg-query does, which
-# takes four times as long because it parses every package.
+# takes ten times as long because it parses every package.
 docker_installed() {
 	[ -z "${_engines+read}" ] || return 0
 	set -- /var/lib/dpkg/updates/[0-9]*
 	[ -f "$1" ] || shift
-	_engines=$(awk -v RS= -F '\n' '/^Package: (docker[.]io|docker-ce|moby-engine|docker-cli)\n/ {
-			version = $0; sub(/.*\nVersion: /, "", version); sub(/\n.*/, "", version)
-			installed[substr($1, 10)] = /\nStatus: [a-z]+ [a-z]+ installed\n/ ? version : ""
-		}
-		END {
-			if (installed["docker-cli"] != "") printf "+"
-			for (name in installed) if (name != "docker-cli" && installed[name] != "") print name, installed[name]
-		}' /var/lib/dpkg/status "$@" 2>/dev/null)
-	_cli=${_engines%%[!+]*} _engines=${_engines#+}
+	_engines='' _cli='' _name='' _records=$nl
+	# dpkg writes Status and Version among the first 15 fields; a later record replaces an earlier one
+	_rest=$(grep -ahsxE -A 15 'Package: (docker[.]io|docker-ce|moby-engine|docker-cli)' /var/lib/dpkg/status "$@")
+	while IFS= read -r _line; do
+		_value=${_line#* }
+		case ${_line%% *} in
+		Package:) _name=$_value _version='' _status='' ;;
+		Status:) _status=${_value##* } ;;
+		Version:) _version=$_value ;;
+		*) continue ;;
+		esac
+		_records="$nl$_name $_status $_version$_records"
+	done <<-END
+		$_rest
+	END
+	for _name in docker.io docker-ce moby-engine docker-cli; do
+		_value=${_records#*"$nl$_name "} _value=${_value%%"$nl"*}
+		case $_name:$_value in
+		docker-cli:installed\ *) _cli=+ ;;
+		*:installed\ *) _engines="${_engines:+$_engines$nl}$_name ${_value#* }" ;;
+		esac
+	done
 }
 
 # docker_package PATH: sets _package, the name and version of the package that a program belongs to.

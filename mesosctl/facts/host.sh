@@ -39,7 +39,12 @@ for _manager in apt-get dnf yum; do
 	if command -v $_manager >/dev/null; then note manager ${_manager%-get}; fi
 done
 if [ -d /run/systemd/system ]; then note init systemd; else note init script; fi
-note kernel "$(uname -m -r -n)"
+_file=/proc/sys/kernel
+if [ -r $_file/arch ] && read -r _name <$_file/hostname && read -r _release <$_file/osrelease && read -r _arch <$_file/arch; then
+	note kernel "$_name $_release $_arch"
+else
+	note kernel "$(uname -m -r -n)"
+fi
 if [ -r /sys/fs/selinux/enforce ]; then tell selinux "$(cat /sys/fs/selinux/enforce)"; fi
 if [ -r /etc/selinux/config ]; then tell selinux_config "$(sed -n 's/^SELINUX=//p' /etc/selinux/config)"; fi
 for _user in $users; do

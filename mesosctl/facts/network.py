@@ -66,11 +66,13 @@ def _is_name(address: str) -> bool:
 def read(answer: PrintedValues) -> NetworkFacts:
     """The facts in a host's answer."""
     settings = answer.all("daemon_json")
+    # four words for each connection, the last of them the peer's address and port
+    connected = dict.fromkeys(peer.rpartition(":")[0] for peer in answer.first("connections").split()[3::4])
     return NetworkFacts(
         addresses=tuple(address.strip() for address in answer.all("address")),
         resolved=next((tuple(addresses.split()) for _, addresses in answer.pairs("resolved")), None),
         routes=tuple(_routes(answer.all("route"))),
-        peers=tuple(dict.fromkeys(filter(None, map(ipv4, answer.all("peer"))))),
+        peers=tuple(dict.fromkeys(filter(None, map(ipv4, [*answer.all("peer"), *connected])))),
         daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
         bridge_flags=bool(answer.first("bridge_flags")),
     )

@@ -19,7 +19,10 @@ if [ -n "$_bridge" ]; then
 		[ ! -f $_file ] || while read -r _key _address _; do [ "$_key" != nameserver ] || note peer "$_address"; done <$_file
 	done
 	# among them is this login's client or bastion, whose address sudo does not pass on
-	ss -Htn state established 2>/dev/null | awk -v n="$n" '{ sub(/:[0-9]+$/, "", $4) } !seen[$4]++ { print n, "peer", $4 }'
+	set -f
+	set -- $(ss -Htn state established 2>/dev/null)
+	set +f
+	note connections "$*"
 	[ ! -f /etc/docker/daemon.json ] || note daemon_json "$(base64 -w 0 </etc/docker/daemon.json)"
 	if grep -qsE -e '^[^#]*(--bip|--bridge|--default-address-pool|--config-file)' /etc/default/docker /etc/sysconfig/docker* \
 		/etc/systemd/system/docker.service /etc/systemd/system/docker.service.d/*; then note bridge_flags 1; fi

@@ -1,5 +1,5 @@
 # What mesosctl has on record, and which ports are in use; read by ownership.py. See host.sh for note. The head sets ports:
-# words `PORT:SERVICE`. No process is started. occupants.sh looks at whatever this cannot prove to be ours.
+# words `PORT:SERVICE`. occupants.sh looks at whatever this cannot prove to be ours.
 
 # has_unit SERVICE: whether mesosctl has written its unit or init script.
 has_unit() {
@@ -26,13 +26,23 @@ holds_port() {
 	return 1
 }
 
-# Words `PORT:INODE`. The kernel lists listening sockets before all connections.
-sockets=' '
-for _file in /proc/net/tcp /proc/net/tcp6; do
-	[ ! -r $_file ] || while read -r _ _local _ _state _ _ _ _ _ _inode _; do
-		case $_state in st) ;; 0A) sockets="$sockets$((0x${_local#*:})):$_inode " ;; *) break ;; esac
-	done <$_file
-done
+# Words `PORT:INODE`. Only a host with units of ours needs the inodes; `ss` costs half as much as the kernel's tables.
+sockets=' ' _found=
+for _port in $ports; do ! has_unit "${_port#*:}" || _found=1; done
+if [ -z "$_found" ] && _found=$(ss -Hltn 2>/dev/null); then
+	set -f
+	for _local in $_found; do
+		case $_local in *:[0-9]*[0-9] | *:[0-9]) sockets="$sockets${_local##*:}: " ;; esac
+	done
+	set +f
+else
+	# listening sockets come before all connections
+	for _file in /proc/net/tcp /proc/net/tcp6; do
+		[ ! -r $_file ] || while read -r _ _local _ _state _ _ _ _ _ _inode _; do
+			case $_state in st) ;; 0A) sockets="$sockets$((0x${_local#*:})):$_inode " ;; *) break ;; esac
+		done <$_file
+	done
+fi
 busy_ports=' '
 for _port in $ports; do
 	_service=${_port#*:} _port=${_port%:*}

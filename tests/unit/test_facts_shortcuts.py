@@ -1,6 +1,5 @@
 """The facts' cheap ways around `dpkg-query` and `sshd -T` give the answers that these would give."""
 
-import shutil
 import subprocess
 from importlib.resources import files
 from pathlib import Path
@@ -16,7 +15,6 @@ def package(name: str, version: str, status: str = "install ok installed") -> st
     return f"Package: {name}\nStatus: {status}\nVersion: {version}\nDescription: x\n Version: 0\n\n"
 
 
-@pytest.mark.parametrize("awk", ["mawk", "gawk"])
 @pytest.mark.parametrize(
     ("status", "journal", "expected"),
     [
@@ -29,16 +27,14 @@ def package(name: str, version: str, status: str = "install ok installed") -> st
     ],
 )
 def test_installed_engines_are_read_from_the_database_and_journal_of_dpkg(
-    awk: str, status: str, journal: str, expected: str, tmp_path: Path
+    status: str, journal: str, expected: str, tmp_path: Path
 ) -> None:
-    if not shutil.which(awk):
-        pytest.skip(f"no {awk} here")
     (tmp_path / "status").write_text(status)
     (tmp_path / "updates").mkdir()
     if journal:
         (tmp_path / "updates" / "0000").write_text(journal)
-    script = DOCKER.replace("/var/lib/dpkg", str(tmp_path)).replace("$(awk", f"$({awk}")
-    assert sh(f'{script}docker_installed; printf %s "$_engines|$_cli"') == expected
+    script = DOCKER.replace("/var/lib/dpkg", str(tmp_path))
+    assert sh(f'nl="\n"\n{script}docker_installed; printf %s "$_engines|$_cli"') == expected
 
 
 @pytest.mark.parametrize(

@@ -117,7 +117,11 @@ def test_zookeeper_needs_a_name_that_resolves_to_its_host(addresses: str, is_ref
             "172.18.0.1/16",
         ),
         ("172.18.5.5", ["route 172.17.0.0/24 dev eth0 scope link"], "172.19.0.1/16"),
-        ("10.0.0.1", ["peer [::ffff:172.17.9.9]", "peer 172.18.0.53"], "172.19.0.1/16"),
+        (
+            "10.0.0.1",
+            ["connections 0 0 [::ffff:10.0.0.2]:22 [::ffff:172.17.9.9]:4711", "peer 172.18.0.53"],
+            "172.19.0.1/16",
+        ),
         ("172.17.5.5", ["route 172.17.0.0/16 dev docker0 scope link linkdown"], "172.18.0.1/16"),
         ("172.17.5.5", ["bridge_flags 1"], None),
     ],
