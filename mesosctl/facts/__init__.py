@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.mesos import MesosFacts
@@ -12,10 +12,11 @@ from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
+from mesosctl.frozen import frozen
 from mesosctl.model.expiry import Expiry
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class PackageFacts:
     """The effect on other packages of installing the missing ones. `mesosctl.operations.removals` asks for it."""
 
@@ -27,7 +28,7 @@ class PackageFacts:
     """Packages that cannot be judged, because the host's package lists do not have them."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class ListeningPort:
     """A listening TCP port. `process` and `pid` are "" and 0 if unknown."""
 
@@ -37,7 +38,7 @@ class ListeningPort:
     pid: int
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Mount:
     """A mounted file system."""
 
@@ -45,7 +46,7 @@ class Mount:
     options: frozenset[str]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Facts:
     """The facts of one host."""
 

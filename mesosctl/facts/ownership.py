@@ -5,12 +5,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ForeignFile:
     """A unit or configuration file that the run would replace."""
 
@@ -18,7 +17,7 @@ class ForeignFile:
     path: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ForeignDirectory:
     """A directory for a service's data or logs that is not empty."""
 
@@ -34,7 +33,7 @@ class ForeignDirectory:
     """Whether the service can write there with the present mode and owner."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ForeignListener:
     """A process that listens on a service's port."""
 
@@ -51,7 +50,7 @@ class ForeignListener:
 Occupant = ForeignFile | ForeignDirectory | ForeignListener
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class OwnershipFacts:
     """What on a host is mesosctl's, and what is in its way."""
 

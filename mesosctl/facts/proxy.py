@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from enum import StrEnum
+
+from mesosctl.frozen import frozen
 
 
 class TrialResult(StrEnum):
@@ -20,7 +21,7 @@ class TrialResult(StrEnum):
     """The host lacks a program for the trial."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ProxyTrial:
     """How a proxy answered a request with the inventory's login."""
 
@@ -30,7 +31,7 @@ class ProxyTrial:
     fix: str = ""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ProxyOverride:
     """A file that gives a tool another proxy or login than the inventory, and takes precedence."""
 
@@ -40,7 +41,7 @@ class ProxyOverride:
     fix: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ProxyFacts:
     trials: tuple[ProxyTrial, ...] = ()
     overrides: tuple[ProxyOverride, ...] = ()

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.frozen import frozen
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
@@ -18,7 +18,7 @@ from mesosctl.settings.reader import SettingsReader
 MAX_SIZE = 16 * 1024 * 1024
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Loaded:
     """The result of reading an inventory. `cluster` is None if there are errors."""
 

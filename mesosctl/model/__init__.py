@@ -7,13 +7,14 @@ are filled in here, so that two readers cannot disagree. The field names of thes
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from enum import IntEnum, StrEnum
 from pathlib import Path
 from types import MappingProxyType
 from typing import Any, TypeVar
 
 from mesosctl.errors import InventoryError
+from mesosctl.frozen import frozen
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
 from mesosctl.model.once import once_per_cluster
 from mesosctl.model.vault import Vault
@@ -48,7 +49,7 @@ class SelinuxMode(StrEnum):
     """Leave SELinux as it is."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Secret:
     """A value that must not be shown. Its text form is its reference, never its value.
 
@@ -68,7 +69,7 @@ class Secret:
         return f"<secret {self.reference}>"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Ssh:
     """How to reach a host, and to become root there."""
 
@@ -92,7 +93,7 @@ class Ssh:
     """Seconds."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Host:
     """A machine. The cluster and the operator call it `name`, the others connect to `address`."""
 
@@ -116,7 +117,7 @@ class Host:
         return role in self.roles
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class ProxyUrl:
     """A proxy's address without credentials."""
 
@@ -129,7 +130,7 @@ class ProxyUrl:
         return f"{self.scheme}://{host}:{self.port}/"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class NoProxy:
     """Addresses that are reached without the proxy. Rendered for each tool as far as it can express them."""
 
@@ -143,7 +144,7 @@ class NoProxy:
     """Add the name and address of every host of the cluster."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ProxyTools:
     """The tools that are configured for the proxy. Settings of one that is switched off are removed."""
 
@@ -157,7 +158,7 @@ class ProxyTools:
     sudo: bool = True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Proxy:
     http: ProxyUrl | None = None
     https: ProxyUrl | None = None
@@ -179,7 +180,7 @@ class Proxy:
         return tuple(url.host for url in (self.http, self.https, self.ftp) if url)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class DockerSettings:
     source: str = "auto"
     """`os` (docker.io of Debian and Ubuntu), `docker` (Docker's own repository), `none`, or `auto`: os on the Debian
@@ -191,25 +192,25 @@ class DockerSettings:
     """Address of the repository's signing key; None: the one below `repository`."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Java:
     package: str = "auto"
     """OS package with a Java runtime; `auto`: the family's headless default; `none`: the operator brings it."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Limits:
     nofile: int = 65536
     nproc: int = 32768
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Time:
     max_skew: float = 2.0
     """Seconds that a host's clock may differ from the median of all."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Autopurge:
     interval: int = 24
     """Hours between purges of old snapshots; 0 switches purging off."""
@@ -217,7 +218,7 @@ class Autopurge:
     """Snapshots kept, at least 3."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Credentials:
     """A principal of ZooKeeper's digest scheme, carried in zk:// URLs."""
 
@@ -236,7 +237,7 @@ class TlsPhase(IntEnum):
     REQUIRED = 3
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Zookeeper:
     tarball: Tarball | None = None
     """Install from this Apache ZooKeeper release; None: from the OS package."""
@@ -275,7 +276,7 @@ class Zookeeper:
     """Further lines of zoo.cfg."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MesosMaster:
     port: int = 5050
     work_dir: str = "/var/lib/mesos"
@@ -283,7 +284,7 @@ class MesosMaster:
     """Further flags of mesos-master, without dashes."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MesosAgent:
     port: int = 5051
     work_dir: str = "/var/lib/mesos/agent"
@@ -295,7 +296,7 @@ class MesosAgent:
     """Further flags of mesos-agent, without dashes."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Authentication:
     """Credentials that Mesos requires. Without them, everybody may do everything."""
 
@@ -313,7 +314,7 @@ class Authentication:
     """Access control lists: JSON."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Tls:
     """TLS of masters and agents. Each host has its own certificate and key: `Host.certificate`, `Host.key`."""
 
@@ -324,7 +325,7 @@ class Tls:
     """Certificates, as PEM, by which servers are verified; None: they are not."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Mesos:
     prefix: str = "/usr/local"
     cluster: str = ""
@@ -339,7 +340,7 @@ class Mesos:
     tls: Tls | None = None
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MarathonSettings:
     home: str = "/usr/local/marathon"
     port: int = 8080
@@ -363,7 +364,7 @@ class MarathonSettings:
         return int(self.flags.get("https_port", "8443")) if self.https_only else self.port
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Keys:
     """The cluster's SSH keys, created by `keys push`. Empty strings if there are none."""
 
@@ -376,7 +377,7 @@ class Keys:
     """Public halves that this controller has replaced or revoked, one a line: no host may accept them any more."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Cluster:
     """The declaration of a cluster."""
 

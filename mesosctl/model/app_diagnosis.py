@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Any
+
+from mesosctl.frozen import frozen
 
 TROUBLED = ("failing", "waiting", "unhealthy")
 """The statuses that have a cause."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class AppDiagnosis:
     id: str
     status: str

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 from pathlib import Path
 from typing import ClassVar
 
+from mesosctl.frozen import frozen
 
-@dataclass(frozen=True, slots=True)
+
+@frozen()
 class Tarball:
     """A file to install from. `location` is a path on the controller or an http(s) address it can fetch."""
 
@@ -21,7 +22,7 @@ class Tarball:
         return self.location.startswith(("http://", "https://"))
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class MesosTarball:
     """A build of Apache Mesos, packed as `make install` lays it out below the prefix (sbin, bin, lib, libexec…)."""
 
@@ -40,7 +41,7 @@ class MesosTarball:
         return re.sub(r"[^A-Za-z0-9._-]+", "-", name)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class MesosPackages:
     """OS packages of Apache Mesos."""
 
@@ -57,7 +58,7 @@ class MesosPackages:
         return any(name.startswith(Clusterd.PACKAGE) for name in self.packages)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Clusterd(MesosPackages):
     """The packages of Clusterd. `mesosctl.tasks.mesos.clusterd` derives the repository of each system."""
 
@@ -76,7 +77,7 @@ class Clusterd(MesosPackages):
         return True
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Platform:
     """The platform that the bundled runtime is built for."""
 
@@ -90,7 +91,7 @@ class Platform:
     """`glibc 2.36`, or `musl`."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Bundle:
     """A release of Mesos, as a tarball on the controller."""
 

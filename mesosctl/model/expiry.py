@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from mesosctl.frozen import frozen
 
 HOST, AUTHORITY = "host", "authority"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Expiry:
     kind: str
     """`host` or `authority`."""

@@ -8,11 +8,12 @@ or a hashed name `|1|salt|hash`; a port other than 22 is written `[name]:port`. 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.frozen import frozen
 
-@dataclass(frozen=True, slots=True)
+
+@frozen()
 class HostKeyEntry:
     """A line of known_hosts that names a host."""
 

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import os
-from dataclasses import dataclass
 from pathlib import Path
+
+from mesosctl.frozen import frozen
 
 
 def state_home() -> Path:
@@ -20,7 +21,7 @@ def state_home() -> Path:
     return base / "mesosctl"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class ClusterState:
     """Names of the files below `Cluster.state_dir`; none of them needs to exist."""
 

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
+
+from mesosctl.frozen import frozen
 
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
 """Principals: of people and tools, of agents, of Marathon as a framework."""
@@ -17,7 +19,7 @@ class Identity(NamedTuple):
     key: str
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Certified:
     """The certificate of a host, and what its Marathon needs of it."""
 
@@ -30,7 +32,7 @@ class Certified:
     """When it ends, in seconds since the epoch."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Generation:
     """What a rotation replaces."""
 
@@ -43,7 +45,7 @@ class Generation:
     """The password with which Mesos and Marathon log in to ZooKeeper. Their data belong to it."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Vault:
     """All secrets of a secured cluster.
 

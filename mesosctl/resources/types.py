@@ -8,12 +8,13 @@ created is removed.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
 
+from mesosctl.frozen import frozen
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+
+@frozen(kw_only=True)
 class Resource:
     """Base of all resources."""
 
@@ -27,7 +28,7 @@ class Resource:
         raise NotImplementedError
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Directory(Resource):
     """A directory. Existing content stays; a revert removes it only if it was created here and is empty.
 
@@ -52,7 +53,7 @@ class Directory(Resource):
         return f"directory {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class File(Resource):
     """A whole file. A replaced file is kept, and restored by a revert. Missing parents are created (0755, root)."""
 
@@ -69,7 +70,7 @@ class File(Resource):
         return f"file {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class FileReverted(Resource):
     """A file that is no longer declared. Its former content is restored, or it is removed."""
 
@@ -80,7 +81,7 @@ class FileReverted(Resource):
         return f"file {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Block(Resource):
     """Lines of our own, between marker lines, at the end of a file that others write too.
 
@@ -104,7 +105,7 @@ class Block(Resource):
         return f"block {self.name} in {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class SettingLine(Resource):
     """One `KEY=value` line of a file that others write too; the first such line is changed, or one is appended.
 
@@ -120,7 +121,7 @@ class SettingLine(Resource):
         return f"setting {self.key} in {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Link(Resource):
     """A symbolic link."""
 
@@ -132,7 +133,7 @@ class Link(Resource):
         return f"link {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Account(Resource):
     """A system user with a group of the same name and no login. An existing user is not changed. A revert keeps both,
     because files may belong to them."""
@@ -145,7 +146,7 @@ class Account(Resource):
         return f"user {self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Packages(Resource):
     """OS packages. Unset removes those that were installed here, unless others that were not need them."""
 
@@ -164,7 +165,7 @@ class Packages(Resource):
         return f"packages {' '.join(self.names)}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class PackageVersions(Resource):
     """OS packages that are installed already, each in a certain version, newer or older. Fails rather than change other
     packages."""
@@ -181,7 +182,7 @@ class PackageVersions(Resource):
         return f"version of {', '.join(name for name, _ in self.versions)}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Archive(Resource):
     """A tarball of the controller unpacked into `path`, without its first folder level."""
 
@@ -196,7 +197,7 @@ class Archive(Resource):
         return f"archive {self.path}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Service(Resource):
     """A service that runs now and after a reboot.
 
@@ -236,7 +237,7 @@ class Service(Resource):
         return f"service {self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ServiceRemoved(Resource):
     """A service that the host no longer needs. It is stopped and disabled if mesosctl started or enabled it. Its
     unit or script is a file of its own."""
@@ -250,7 +251,7 @@ class ServiceRemoved(Resource):
         return f"service {self.name}"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Command(Resource):
     """A state that only a command can check and reach. The three texts are POSIX sh.
 
@@ -268,7 +269,7 @@ class Command(Resource):
         return self.name
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class SentFile:
     """A file that is sent to a host."""
 
@@ -278,14 +279,14 @@ class SentFile:
     open: Callable[[], BinaryIO]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Delivery(Command):
     """Files that are sent first, unless the host has them already, and a command that uses them."""
 
     files: tuple[SentFile, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class AroundRestart(Command):
     """Prepares the restart of a service that belongs to something else, such as a Docker engine with containers, or
     cleans up after it.
@@ -295,7 +296,7 @@ class AroundRestart(Command):
     """
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Obstacle(AroundRestart):
     """A condition without which the restart would do harm. If its check fails, the host is skipped, and `name` says
     why."""

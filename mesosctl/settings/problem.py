@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
 from mesosctl.errors import InventoryError
+from mesosctl.frozen import frozen
 
 WIDTH = 160
 """Characters of a source line that are shown; longer lines are cut around the caret."""
@@ -19,7 +19,7 @@ class Severity(StrEnum):
     WARNING = "warning"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Problem:
     """An error or a warning at a place in a file."""
 

@@ -8,10 +8,10 @@ once.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from mesosctl.frozen import frozen
 from mesosctl.settings.nodes import Mark, Scalar
 from mesosctl.settings.problem import Severity
 
@@ -27,7 +27,7 @@ class Invalid:
 INVALID: Final = Invalid()
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class UnplacedProblem:
     """A problem before it is given the text of its line."""
 

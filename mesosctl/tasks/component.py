@@ -9,16 +9,16 @@ importing any component.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 
 from mesosctl.facts import Facts
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import Probe
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Folders:
     """Directories of a component on its hosts."""
 
@@ -31,7 +31,7 @@ class Folders:
         return tuple(dict.fromkeys((*self.data, *self.logs)))
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Entries:
     """What a service writes into its folders, in the form of `Directory.entries`. Nothing else there is deleted."""
 
@@ -43,7 +43,7 @@ def _nothing(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return []
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Component:
     """A part of the stack: a service on all hosts with a role."""
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, field
 from typing import Any, ClassVar, Protocol
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.expiry import Expiry
 from mesosctl.report import HostFailure
@@ -33,7 +34,7 @@ class Health(Protocol):
         """The line for the summary of `status`. `unasked` are hosts that did not respond."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Description:
     """A line of the summary that `status` prints."""
 
@@ -53,7 +54,7 @@ class Description:
         return cls(verdict, details, level, missing, trouble)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ServiceState:
     """A service on a host."""
 
@@ -69,7 +70,7 @@ class ServiceState:
     """Number of restarts by systemd."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class HostStatus:
     """A host: its services, or why it could not be asked."""
 
@@ -90,7 +91,7 @@ class HostStatus:
     certificates: tuple[Expiry, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Probe:
     """Queries a component's status, and judges the answers."""
 
@@ -118,7 +119,7 @@ def asked(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str
     return {name: found[name] for name in names} if all(name in found for name in names) else {}
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Members:
     """The hosts of a service that elects a leader."""
 

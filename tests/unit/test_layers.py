@@ -7,7 +7,7 @@ from pathlib import Path
 import mesosctl
 
 LAYERS = (
-    {"errors", "text", "__version__"},
+    {"errors", "frozen", "text", "__version__"},
     {"model", "templates"},
     {"settings"},
     {"mask", "private_files", "report"},

@@ -8,7 +8,7 @@ from tests.bench.startup import inventory
 
 OWN_MODULES = 40
 OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports", "mesosctl.tasks.monitoring", "mesosctl.tasks.monitoring.settings"}
-PACKAGES = {"cli", "errors", "inventory", "model", "settings", "tasks", "text"}
+PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks", "text"}
 LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", "ipaddress", "struct", "yaml"}
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""
 
@@ -21,6 +21,14 @@ try:
 finally:
     print(*(name for name, module in sys.modules.items() if name not in before and getattr(module, "__file__", "")))
 """
+
+
+def test_the_transport_does_not_import_what_invoke_needs_for_tests() -> None:
+    program = (
+        "import sys, mesosctl.transport.ssh; assert not {'asyncio', 'unittest'} & sys.modules.keys();"
+        "from unittest.mock import Mock; assert Mock()"
+    )
+    subprocess.run([sys.executable, "-c", program], check=True, timeout=60)
 
 
 def test_validate_imports_only_what_reads_an_inventory(tmp_path: Path) -> None:
