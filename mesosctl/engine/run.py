@@ -247,6 +247,8 @@ class Run:
                 reader = program.run(partial(self._execute, host))
             finally:
                 results.extend(program.reader.skipped())
+        if any(result.status is Status.CHANGED for result in reader.results.values()):
+            self.connection(host).log_out()
         report.notes += [note for note in reader.notes if note not in report.notes]
 
     def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:

@@ -1,7 +1,7 @@
 """Turns resources into one POSIX-sh program; `mesosctl.resources.reader` makes results of the lines it prints.
 
 The program is what it needs of the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource
-inside `main() { … }; main </dev/null`, so that a transfer that is cut off runs nothing. Consecutive files and
+inside `main() { … }; main </dev/null; exit`, so that a transfer that is cut off runs nothing. Consecutive files and
 directories are checked with one `sha256sum` and one `stat`; only differences cost further processes. Result lines begin
 with a random nonce, because login shells print what they like:
 
@@ -130,7 +130,7 @@ def assemble(body: Sequence[str], *, nonce: str, write: bool, lock: Lock | None 
         words = (lock.run, lock.controller, lock.seconds, lock.owner, lock.client, lock.action, int(lock.held))
         parts.append(f"releasing={'1' if unlock else ''}\ntake_lock {_words(*map(str, words))}\n")
     parts += body
-    parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null\n')
+    parts.append('speak\nprintf "%s end\\n" "$n"\n}\nmain </dev/null; exit\n')
     return "".join([_prelude(frozenset().union(*map(_calls, parts))), *parts])
 
 

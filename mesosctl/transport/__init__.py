@@ -6,7 +6,7 @@ The steps of a call, `connection = transport.connect(host)` and then `connection
 2. `sockets`: a TCP connection, or the program of a ProxyCommand.
 3. `algorithms` are agreed; `host_keys` checks the server's key. `host_key_scan` asks for keys and stores them.
 4. `login`: private keys, SSH agent, passwords.
-5. `session`: one command on the connection; `sudo` makes it root's.
+5. `session`: one command on the connection; `sudo` makes it root's, and `shell` runs several programs in it.
 
 `ssh` puts these together, and `ssh_errors` explains what went wrong. `http` is separate.
 
@@ -42,7 +42,13 @@ class Connection(Protocol):
         The whole text is passed to `sh -s` on standard input. `on_line` gets each line of its standard output, without
         the newline, as it arrives. Raises TransportError (timeout after `timeout` seconds, connection-lost,
         sudo-password, sudo-refused, interrupted …).
+
+        Programs that end with `; exit` share one login, which is much cheaper. They must not read their standard input,
+        and their standard error may be incomplete.
         """
+
+    def log_out(self) -> None:
+        """Let the next program have a new login, with the limits and environment that the host has by then."""
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
         """Write a stream to a file of root on the host, with mode 0600, through a temporary name in the same folder."""

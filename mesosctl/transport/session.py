@@ -166,6 +166,7 @@ class CommandSession:
         self._protocol = protocol
         self._errors = b""
         self._changed = threading.Event()
+        self._resumed = 0.0
         try:
             with _named():
                 self._channel: Channel = self._open(self._patience(STALL))
@@ -192,6 +193,11 @@ class CommandSession:
 
     def forget_errors(self) -> None:
         self._errors = b""
+
+    def resume(self, deadline: float) -> None:
+        """Begin new work in a session that was idle: the peer had no reason to speak meanwhile."""
+        self.deadline, self._resumed = deadline, time.monotonic()
+        self.forget_errors()
 
     def send(self, data: bytes) -> bool:
         """Write all of a text to the command's standard input. Returns False if the command has stopped reading."""
@@ -276,7 +282,7 @@ class CommandSession:
         now = time.monotonic()
         if now >= self.deadline:
             raise DeadlineExceeded
-        silence = now - self._protocol.wire.heard
+        silence = now - max(self._protocol.wire.heard, self._resumed)
         if silence > STALL:
             raise ConnectionLost(f"it sent nothing for {STALL:g} s")
         if silence > PING:

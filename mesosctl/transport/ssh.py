@@ -21,7 +21,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO
 
-import fabric
+from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
+
+# isort: split
 from paramiko import Channel, ChannelException, MissingHostKeyPolicy, PKey, SSHClient, SSHConfig, SSHException
 
 from mesosctl.model import Cluster, Host
@@ -35,13 +37,13 @@ from mesosctl.transport.session import (
     CommandSession,
     ConnectionLost,
     DeadlineExceeded,
-    LineSplitter,
     SessionRefused,
     SshProtocol,
 )
+from mesosctl.transport.shell import ONE_PROGRAM, PROGRAMS, ProgramRun, ends_itself
 from mesosctl.transport.sockets import BufferedSocket, Carried, Connector, Stream
 from mesosctl.transport.ssh_errors import explain, no_program
-from mesosctl.transport.sudo import Greeting, Root, put_script
+from mesosctl.transport.sudo import Root, put_script
 
 Judge = Callable[[SshEndpoint, Stored, HostKey], None]
 """Compares a server's key with the stored ones. Raises TransportError to reject it."""
@@ -63,7 +65,7 @@ class SshTransport:
         self._dialler = Connector()
         self._lock = threading.Lock()
         self._wires: set[BufferedSocket] = set()
-        self._bastions: dict[tuple[Any, ...], Future[fabric.Connection]] = {}
+        self._bastions: dict[tuple[Any, ...], Future[FabricConnection]] = {}
         self.interrupted = False
 
     def connect(self, host: Host) -> SshConnection:
@@ -98,7 +100,7 @@ class SshTransport:
         self._hang_up()
         self._keyring.close()
 
-    def release(self, connection: fabric.Connection) -> None:
+    def release(self, connection: FabricConnection) -> None:
         """Close one connection."""
         protocol = connection.client.get_transport()
         if protocol is not None:
@@ -112,11 +114,11 @@ class SshTransport:
         for wire in wires:
             wire.close()
 
-    def _open(self, endpoint: SshEndpoint, judge: Judge) -> fabric.Connection:
+    def _open(self, endpoint: SshEndpoint, judge: Judge) -> FabricConnection:
         stored = self._trusted.stored(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring)}
         carried: Carried | None = None
-        gateway: fabric.Connection | bool = False  # False keeps Fabric from looking for one itself
+        gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
             gateway = self._bastion(endpoint, endpoint.jump, judge)
         elif endpoint.proxy_command:
@@ -133,12 +135,12 @@ class SshTransport:
                 protocol.wire.close()
             return protocol
 
-        connection = fabric.Connection(
+        connection = FabricConnection(
             endpoint.address,
             user=endpoint.user,
             port=endpoint.port,
             gateway=gateway,
-            config=fabric.Config(lazy=True, ssh_config=NO_ALIASES),
+            config=FabricConfig(lazy=True, ssh_config=NO_ALIASES),
             connect_kwargs={"transport_factory": start, **options},
         )
         connection.client.set_missing_host_key_policy(Verify(lambda key: judge(endpoint, stored, key)))
@@ -157,7 +159,7 @@ class SshTransport:
         connection.transport.wire.relax()
         return connection
 
-    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: Judge) -> fabric.Connection:
+    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: Judge) -> FabricConnection:
         """The connection to a bastion, shared by all hosts behind it, including a failure."""
         key = _identity(jump)
         with self._lock:
@@ -228,38 +230,55 @@ class Verify(MissingHostKeyPolicy):
 class SshConnection:
     """An open connection to one host; used by one thread at a time."""
 
-    def __init__(self, transport: SshTransport, host: Host, log_in: Callable[[], fabric.Connection]) -> None:
+    def __init__(self, transport: SshTransport, host: Host, log_in: Callable[[], FabricConnection]) -> None:
         """`log_in` makes a connection; raises TransportError."""
         self._transport = transport
         self._host = host
         self._log_in = log_in
         self._connection = log_in()
+        self._shell: CommandSession | None = None
+        """The current session. Between calls it is a shell that waits for another program."""
 
     def run(self, program: str, on_line: Callable[[str], None], *, timeout: float) -> Completed:
         """Run a sh program as root; see `transport.Connection`."""
-        lines = LineSplitter(on_line)
-        greeting = Greeting(lines.feed)
-        with self._session("exec sh -s", greeting.feed, timeout) as session:
-            session.send(f"{greeting.command}\n{program}".encode())
-            session.end_input()
-            status = session.finish()
-            lines.end()
-            if not greeting.over:
-                raise no_program(self._host, greeting.words, session.errors)
-            if status == -1:
-                raise TransportError(
-                    "shell",
-                    f"root's shell was killed ({session.errors.strip() or 'it gave no reason'})",
-                    host=self._host.name,
-                )
-            return Completed(status, session.errors)
+        if self._shell and ends_itself(program):
+            with self._watched(timeout):
+                self._shell.resume(time.monotonic() + timeout)
+                self._shell.on_output = (attempt := ProgramRun(program, on_line)).feed
+                status = attempt.run_in(self._shell)
+                if attempt.has_begun:
+                    return self._completed(attempt, self._shell, status)
+            # The host has ended the idle session, and the program has not run.
+        attempt = ProgramRun(program, on_line)
+        with self._watched(timeout):
+            session = self._start(PROGRAMS if ends_itself(program) else ONE_PROGRAM, attempt.feed, timeout)
+            return self._completed(attempt, session, attempt.run_in(session))
+
+    def _completed(self, attempt: ProgramRun, session: CommandSession, status: int) -> Completed:
+        if not attempt.shell_remains:
+            self.log_out()
+        if not attempt.has_begun:
+            raise no_program(self._host, attempt.words, session.errors)
+        if status == -1:
+            raise TransportError(
+                "shell",
+                f"root's shell was killed ({session.errors.strip() or 'it gave no reason'})",
+                host=self._host.name,
+            )
+        return Completed(status, session.errors)
+
+    def log_out(self) -> None:
+        session, self._shell = self._shell, None
+        if session:
+            session.close()
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
         """Write a seekable stream, from its current position, to a file of root (0600), by rename."""
         start = source.tell()
         size = source.seek(0, os.SEEK_END) - start
         source.seek(start)
-        with self._session(put_script(path, size), lambda data: None, timeout) as session:
+        with self._watched(timeout):
+            session = self._start(put_script(path, size), lambda data: None, timeout)
             while (data := source.read(CHUNK * 8)) and session.send(data):
                 session.pump()
             session.end_input()
@@ -271,6 +290,7 @@ class SshConnection:
                     host=self._host.name,
                     fix=f"free {size} bytes on the host" if full else None,
                 )
+            self.log_out()
 
     def channel(self, address: str, port: int) -> Channel:
         """A TCP connection from the host. Raises paramiko's ChannelException if it fails."""
@@ -280,15 +300,23 @@ class SshConnection:
     def close(self) -> None:
         self._transport.release(self._connection)
 
-    @contextmanager
-    def _session(self, script: str, on_output: Callable[[bytes], None], timeout: float) -> Iterator[CommandSession]:
-        """A session in which root runs a script; its failures as TransportErrors."""
+    def _start(self, script: str, on_output: Callable[[bytes], None], timeout: float) -> CommandSession:
+        """A new session in which root runs a script. It replaces the previous one."""
+        self.log_out()
         root = Root(self._host, script, on_output)
-        session: CommandSession | None = None
+        self._shell = self._begin(root, time.monotonic() + timeout)
+        root.enter(self._shell)
+        return self._shell
+
+    @contextmanager
+    def _watched(self, timeout: float) -> Iterator[None]:
+        """Ends the session if the body fails, and turns the session's failures into TransportErrors."""
         try:
-            session = self._begin(root, time.monotonic() + timeout)
-            root.enter(session)
-            yield session
+            try:
+                yield
+            except BaseException:
+                self.log_out()
+                raise
         except (DeadlineExceeded, ConnectionLost) as error:
             raise self._failure(error, timeout) from None
         except SessionRefused as error:
@@ -298,9 +326,6 @@ class SshConnection:
                 host=self._host.name,
                 fix="allow sessions in sshd_config on the host (MaxSessions)",
             ) from None
-        finally:
-            if session is not None:
-                session.close()
 
     def _begin(self, root: Root, deadline: float) -> CommandSession:
         """Start a command. With `MaxSessions 1` the server needs a moment to end the previous session, or another

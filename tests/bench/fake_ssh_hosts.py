@@ -24,7 +24,7 @@ from tests.ports import free_port
 BEGIN = re.compile(r"echo (\w+)-'begin'")
 """What every program prints first."""
 NONCE = re.compile(r"^n=(\S+) w=", re.MULTILINE)
-STEPS = re.compile(r"^(?:if file|command_) (\d+) ", re.MULTILINE)
+STEPS = re.compile(r"^(?:if put_file|command_) (\d+) ", re.MULTILINE)
 FACTS = "os debian|12|bookworm|\nmanager apt\ninit systemd\nkernel host 6.1.0 x86_64\nhome root /root\n"
 
 
@@ -113,16 +113,14 @@ class FarLoop(asyncio.SelectorEventLoop):
 
 
 async def _answer(process: asyncssh.SSHServerProcess[str]) -> None:
-    program = await process.stdin.read()
-    if begin := BEGIN.match(program):
-        process.stdout.write(f"{begin[1]}-begin\n")
-    named = NONCE.search(program)
-    if named is None:
-        process.exit(2)
-        return
-    nonce = named[1]
-    lines = FACTS.splitlines() if "tell clock" in program else [f"{step} ok" for step in STEPS.findall(program)]
-    process.stdout.write("".join(f"{nonce} {line}\n" for line in [*lines, "end"]))
+    while end := await process.stdin.readline():
+        program = await process.stdin.readuntil("main </dev/null; exit\n")
+        begin, named = BEGIN.match(program), NONCE.search(program)
+        assert begin
+        assert named
+        lines = FACTS.splitlines() if "tell clock" in program else [f"{step} ok" for step in STEPS.findall(program)]
+        answer = "".join(f"{named[1]} {line}\n" for line in [*lines, "end"])
+        process.stdout.write(f"{begin[1]}-begin\n{answer}{end}")
     process.exit(0)
 
 

@@ -20,9 +20,10 @@ from pathlib import Path
 import pytest
 
 from mesosctl.model import Host
+from mesosctl.resources.program import assemble
 from mesosctl.transport import TransportError
 from mesosctl.transport import session as session_module
-from mesosctl.transport.ssh import SshTransport
+from mesosctl.transport.ssh import SshConnection, SshTransport
 from tests.integration.sshd import SSHD, Sshd, make_cluster, make_key, secret, user
 from tests.ports import free_port
 
@@ -468,6 +469,80 @@ class TestSessions:
         error = refusal(transport, make_sshd("one", options="MaxSessions 0").host("h", key=key))
         assert error.cause == "no-shell"
         assert "MaxSessions" in (error.fix or "")
+
+
+class TestSharedShell:
+    """Programs that end with `; exit`. $PPID names the login."""
+
+    def output(self, connection: SshConnection, program: str) -> list[str]:
+        lines: list[str] = []
+        assert connection.run(f"{program}; exit\n", lines.append, timeout=30).exit_status == 0
+        return lines
+
+    def test_programs_share_a_login_and_nothing_else(self, transport: Open, sshd: Sshd, key: Path) -> None:
+        host = sshd.host("h", key=key)
+        connection = transport(host).connect(host)
+        [login] = self.output(connection, "export leak=1; cd /proc; printf $PPID")
+        assert self.output(connection, "echo $PPID$leak; [ $PWD != /proc ]") == [login]
+        connection.log_out()
+        assert self.output(connection, "echo $PPID") != [login]
+
+    def test_through_sudo(self, transport: Open, sshd: Sshd, key: Path, users: None) -> None:
+        host = sshd.host("h", user="mctl-asks", key=key, sudo=True, sudo_password=secret("se cret"))
+        connection = transport(host).connect(host)
+        first = self.output(connection, "id -u; echo $PPID")
+        assert first[0] == "0"
+        assert self.output(connection, "id -u; echo $PPID") == first
+
+    def test_a_wait_behind_sudo_ends_with_the_connection(
+        self, transport: Open, sshd: Sshd, key: Path, users: None
+    ) -> None:
+        host = sshd.host("h", user="mctl-asks", key=key, sudo=True, sudo_password=secret("se cret"))
+        shared, lines = transport(host), list[str]()
+
+        def hang_up(line: str) -> None:
+            lines.append(line)
+            shared.interrupt()
+
+        program = assemble(["echo $$\n_out=$(while :; do sleep 0.1; done)\n"], nonce="N", write=False)
+        with pytest.raises(TransportError):
+            shared.connect(host).run(program, hang_up, timeout=30)
+        deadline = time.monotonic() + 30
+        while Path("/proc", lines[0]).exists():
+            assert time.monotonic() < deadline
+            time.sleep(0.05)
+
+    def test_what_follows_a_syntax_error_is_not_run(self, transport: Open, sshd: Sshd, key: Path) -> None:
+        host = sshd.host("h", key=key)
+        connection = transport(host).connect(host)
+        lines: list[str] = []
+        assert connection.run("fi\n" + "echo rest\n" * 9000 + ":; exit\n", lines.append, timeout=30).exit_status == 2
+        assert lines + self.output(connection, "echo next") == ["next"]
+
+    def test_a_shell_that_the_host_has_ended_is_replaced(self, transport: Open, sshd: Sshd, key: Path) -> None:
+        host = sshd.host("h", key=key)
+        connection = transport(host).connect(host)
+        [login] = self.output(connection, "echo $PPID")
+        os.kill(int(login), signal.SIGKILL)
+        assert self.output(connection, "echo once") == ["once"]
+
+    def test_it_gives_way_to_other_sessions(
+        self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, tmp_path: Path
+    ) -> None:
+        host = make_sshd("one", options="MaxSessions 1").host("h", key=key)
+        connection = transport(host).connect(host)
+        self.output(connection, ":")
+        connection.put(io.BytesIO(b"sent"), str(tmp_path / "file"), timeout=30)
+        assert self.output(connection, f"cat {tmp_path}/file") == ["sent"]
+
+    def test_a_forced_command_that_reads_its_input_is_named(
+        self, transport: Open, make_sshd: Callable[..., Sshd], key: Path, monkeypatch: pytest.MonkeyPatch
+    ) -> None:
+        monkeypatch.setattr("mesosctl.transport.shell.GREETING", 0.2)
+        host = make_sshd("forced", options="ForceCommand cat").host("h", key=key)
+        with pytest.raises(TransportError) as caught:
+            self.output(transport(host).connect(host), "echo hello")
+        assert caught.value.cause == "no-shell"
 
 
 class TestHostKeys:
