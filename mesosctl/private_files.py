@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import itertools
 import os
 import secrets
 from collections.abc import Iterator
@@ -33,6 +34,15 @@ def state_folder(state: ClusterState) -> Iterator[None]:
             where=error.filename or str(state.folder),
             fix="mesosctl keeps keys and known hosts of the cluster there; make it writable for your user",
         ) from None
+
+
+def keep_copy(path: Path, suffix: str) -> None:
+    """Copy a file to its name with a suffix. An earlier copy there gets a number. Raises OSError."""
+    copy, content = path.with_name(path.name + suffix), path.read_bytes()
+    if copy.exists() and copy.read_bytes() != content:
+        numbered = (copy.with_name(f"{copy.name}.{number}") for number in itertools.count(1))
+        copy.rename(next(each for each in numbered if not each.exists()))
+    write_private(copy, content)
 
 
 def write_private(path: Path, content: str | bytes) -> None:

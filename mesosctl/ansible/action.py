@@ -71,7 +71,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             warnings: list[str] = []
             name = variables.host_name(host, (task_vars or {})["hostvars"][host])
             read = partial(self._cluster, arguments["inventory"], host, task_vars or {}, warnings)
-            chapters = Chapters(read, name, self._execute, self._copy, run_id=RUN_ID)
+            accepted = self._templar.template((task_vars or {}).get("mesosctl_accept", []))
+            accepted = accepted.split(",") if isinstance(accepted, str) else accepted
+            chapters = Chapters(read, name, self._execute, self._copy, run_id=RUN_ID, accepted=accepted)
             done = self._carry_out(chapters, arguments)
         except MesosctlError as error:
             raise AnsibleActionFail(str(error)) from None

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import fcntl
 import secrets
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -20,12 +20,13 @@ from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import key_files as keys
-from mesosctl.operations import removals
+from mesosctl.operations import refusals, removals
 from mesosctl.operations.workflow import refuse
 from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
+from mesosctl.tasks.safety_checks import identity
 from mesosctl.tasks.zookeeper import tls
 
 LOCK_SECONDS = 1800
@@ -79,9 +80,20 @@ REMOVE = {
 class Chapters:
     """Chapters of a host's cluster. `execute` and `put` reach the host."""
 
-    def __init__(self, read: Callable[[], Cluster], host: str, execute: Execute, put: Put, *, run_id: str = "") -> None:
-        """`read` reads the cluster's settings, `run_id` is that of the whole playbook. Raises MesosctlError if the
-        settings are not valid, or the cluster has no such host."""
+    def __init__(
+        self,
+        read: Callable[[], Cluster],
+        host: str,
+        execute: Execute,
+        put: Put,
+        *,
+        run_id: str = "",
+        accepted: Collection[str] = (),
+    ) -> None:
+        """`read` reads the cluster's settings, `run_id` is that of the whole playbook, `accepted` has the ids of the
+        identity checks that the operator overrides. Raises MesosctlError if the settings are not valid, or the cluster
+        has no such host."""
+        self._accepted = accepted
         self._read = read
         self._cluster = read()
         self._run_id = run_id or f"ansible-{secrets.token_hex(3)}"
@@ -124,6 +136,7 @@ class Chapters:
         if write:
             lock.refuse_if_locked(self._cluster)  # its locks on the hosts would be taken over
         facts = self._facts(names)
+        refusals.refuse(identity.refusals(self._cluster, {self._host.name: facts}, self._accepted))
         cluster = self._with_next_tls_phase(self._prepared(names, facts, write=write), names, facts)
         refuse(cluster, {self._host.name: facts})
         resources = part.of(

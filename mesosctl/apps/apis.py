@@ -89,7 +89,8 @@ class ClusterApis:
             endpoints.require_secrets(self.cluster)
         dial = self._forwarder.dial if self._forwarder else None
         authorities = endpoints.authorities(self.cluster)
-        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial)
+        advice = endpoints.advice(self.cluster) if self.cluster and not self._ca_file else {}
+        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice)
 
     @functools.cached_property
     def _forwarder(self) -> Forwarder | None:

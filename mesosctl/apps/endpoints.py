@@ -5,6 +5,7 @@ from __future__ import annotations
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import OBTAIN
 from mesosctl.transport.http import Login
 
 
@@ -44,9 +45,17 @@ def require_secrets(cluster: Cluster) -> None:
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
             f"this machine does not have the certificates and passwords of {cluster.name}",
-            fix="take them from the machine that secured it: mesosctl state export FILE there, state import FILE here. "
-            "In a new cluster, mesosctl bootstrap makes them",
+            fix=f"{OBTAIN}. In a new cluster, mesosctl bootstrap makes them",
         )
+
+
+def advice(cluster: Cluster) -> dict[str, str]:
+    """What to do, by the cause of a failed connection, if the reason may be that this machine is out of date."""
+    if cluster.secure is True:
+        return {"certificate": f"if the cluster's secrets were rotated, this machine is out of date: {OBTAIN}"}
+    if cluster.mesos.tls or cluster.marathon.https_only:
+        return {}
+    return {"connection-lost": "if the cluster was secured, this inventory is out of date; mesosctl status tells"}
 
 
 def login(cluster: Cluster, role: Role = Role.MARATHON) -> Login | None:

@@ -149,7 +149,7 @@ def _accepted(answer: HttpAnswer, request: str) -> HttpAnswer:
     if answer.status < 300:
         return answer
     said = answer.body.decode(errors="replace").strip() or f"status {answer.status}"
-    fix = "does this machine have the cluster's passwords? mesosctl state import brings them"
+    fix = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
     raise MesosctlError(f"the master refuses {request}: {said}", fix=fix if answer.status == 401 else None)
 
 

@@ -95,7 +95,7 @@ def agent_json(server: HttpServer, host: str, method: str, path: str, body: obje
     answer = server.request(method, path, body)
     if answer.status != 200:
         reason = answer.body[:500].decode(errors="replace").strip() or f"status {answer.status}"
-        fix = "does this machine have the cluster's passwords? mesosctl state import brings them"
+        fix = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
         error = NotFoundOnAgent if answer.status == 404 else MesosctlError
         raise error(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
     try:

@@ -44,12 +44,14 @@ def backup(
     everything of `mesosctl state export`. Changes nothing on the hosts, and does not stop anything. Data of tasks, such
     as persistent volumes, is not in it.
     """
+    from mesosctl.apps.endpoints import require_secrets
     from mesosctl.cli.session import Session
     from mesosctl.inventory.load import read
     from mesosctl.operations.backup import controller, trees, znodes
 
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
     check_target(file)  # before the hosts are asked
+    require_secrets(session.cluster)
     with znodes.connected(session.cluster) as zookeeper:
         data = trees.read(zookeeper, session.cluster)
     if trees.interrupted(data) is not None:

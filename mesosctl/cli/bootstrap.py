@@ -127,8 +127,17 @@ def _show_versions(session: Session, plan: BootstrapPlan) -> None:
 )
 @dry_run_option
 @diff_option
+@accept_option
 @run_options
-def reset(inventory: Path, data: bool, named: str | None, dry_run: bool, diff: bool, options: RunOptions) -> ExitCode:
+def reset(
+    inventory: Path,
+    data: bool,
+    named: str | None,
+    dry_run: bool,
+    diff: bool,
+    accepted: tuple[str, ...],
+    options: RunOptions,
+) -> ExitCode:
     """Undo everything that mesosctl changed on the hosts.
 
     Stops the services that mesosctl started, removes what it installed, and restores files as they were before. Data
@@ -147,5 +156,7 @@ def reset(inventory: Path, data: bool, named: str | None, dry_run: bool, diff: b
         if lines := [*tasks, *(deletion_lines(plan.holdings) if data else ())]:
             click.echo("\n".join(["", "Tasks and persistent volumes", *lines]), err=options.for_programs)
 
-    done = session.perform(Reset(data=data), yes=named is not None, dry_run=dry_run, diff=diff, show=show)
+    done = session.perform(
+        Reset(data=data), yes=named is not None, dry_run=dry_run, diff=diff, accepted=accepted, show=show
+    )
     return session.finish(done.report)

@@ -30,7 +30,8 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, repair
 from mesosctl.operations import removals
 from mesosctl.operations.base import StepsOperation
-from mesosctl.operations.workflow import other_members, steps_for
+from mesosctl.operations.workflow import steps_for
+from mesosctl.tasks.identity import servers
 from mesosctl.text import host_list, plural
 
 COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeverity.ERROR: "red"}
@@ -75,7 +76,7 @@ def _look(session: Session) -> tuple[list[CheckResult], dict[str, Facts]]:
     with session.run("check") as run:
         run.gather(deep=True)
         proxy.gather(run)
-        unchecked = run.facts_of(other_members(session.cluster, run.hosts))
+        unchecked = run.facts_of([host for host in servers(session.cluster) if host.name not in run.report.hosts])
         if source:
             source.survey(run, steps_for(session.limit))
         else:

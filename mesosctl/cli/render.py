@@ -15,9 +15,9 @@ from mesosctl.cli.common import dry_run_option, inventory_option, output_option,
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
-from mesosctl.security import vault
 from mesosctl.tasks import rendered
 from mesosctl.tasks.proxy import tools as proxy
+from mesosctl.tasks.safety_checks.authority import has_secrets
 
 COPIES = 100_000_000
 """Characters that all hosts' copies of a file may have together. A larger file is written once."""
@@ -51,13 +51,14 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
         _prepare(directory, force)
     if dry_run:
         return would(f"write {count} files of {len(trees)} hosts below {directory}", output)
-    vault.keep(cluster)
     for host, files in trees.items():
         own = [file for file in files if shared.get(file.path) != file]
         _write(f"{directory}/{host}", own, shared.keys() - {file.path for file in own})
     if shared or (directory / SHARED).is_dir():
         paths = {file.path for files in trees.values() for file in files}
         _write(f"{directory}/{SHARED}", shared.values(), paths - shared.keys())
+    if cluster.secure and not has_secrets(cluster):
+        click.echo("warning: this machine has no certificates and passwords yet; the files have samples", err=True)
     for warning in proxy.warnings(cluster):
         click.echo(f"warning: {warning}", err=True)
     if output != "text":

@@ -2,7 +2,8 @@
 
 Its JSON document: {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null,
 "masters": Masters or null, "marathon": Marathons or null, "open_ports": [number]}, with the fields of those classes of
-`mesosctl.tasks`. The open ports are those that accept changes without a password.
+`mesosctl.tasks`. The open ports are those that accept changes without a password. `out_of_date` is null, or has
+the `id`, `what` and `fix` of what this control machine lacks.
 """
 
 from __future__ import annotations
@@ -21,6 +22,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.control_machine import misleads
 
 
 @click.command(short_help="Show each host's services, ZooKeeper's quorum, the leading master and Marathon.")
@@ -42,7 +44,8 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
         found = status_table.ask(session)
         if options.for_programs:
             document = {"cluster": session.cluster.name, "green": found.green, **found.document()}
-            print_document({**document, "open_ports": status_table.unprotected_ports(session)}, options.output)
+            open_ports = [] if misleads(found.out_of_date) else status_table.unprotected_ports(session)
+            print_document({**document, "open_ports": open_ports}, options.output)
         else:
             if watch:
                 click.clear()

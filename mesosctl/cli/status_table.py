@@ -11,6 +11,7 @@ from mesosctl.cli.health_lines import app_lines, certificate_lines
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import duration
+from mesosctl.inspection import control_machine
 from mesosctl.inspection.status import ClusterStatus, gather
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
@@ -34,7 +35,11 @@ def ask(session: Session) -> ClusterStatus:
 
 
 def show(session: Session, found: ClusterStatus) -> None:
-    for line in (*_table(found.hosts), *_failures(found.hosts), *_verdict(session, found)):
+    if control_machine.misleads(found.out_of_date):
+        lines = [*_out_of_date(found), f"status {session.cluster.name}: unknown"]
+    else:
+        lines = [*_table(found.hosts), *_failures(found.hosts), *_verdict(session, found)]
+    for line in lines:
         click.echo(wrapped(line))
 
 
@@ -108,10 +113,16 @@ def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
     )
     if ports := unprotected_ports(session):
         yield f"Open without a password: ports {', '.join(map(str, ports))}; see mesosctl check"
-    yield from login_lines(session.cluster)
+    yield from _out_of_date(found) if found.out_of_date else login_lines(session.cluster)
     if not found.green:
         yield "mesosctl doctor names the causes and their fixes"
     yield f"status {session.cluster.name}: {overall}"
+
+
+def _out_of_date(status: ClusterStatus) -> Iterator[str]:
+    if refusal := status.out_of_date:
+        yield click.style(refusal.what[0].upper() + refusal.what[1:], fg="yellow", bold=True)
+        yield f"  → {refusal.fix}"
 
 
 def login_lines(cluster: Cluster) -> Iterator[str]:

@@ -18,7 +18,7 @@ from mesosctl.engine import deep_facts
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.occupants import with_occupants
-from mesosctl.facts import Facts, ListeningPort, Mount, docker, mesos, network, ownership, ssh, zookeeper
+from mesosctl.facts import Facts, ListeningPort, Mount, docker, identity, mesos, network, ownership, ssh, zookeeper
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
@@ -31,6 +31,8 @@ from mesosctl.tasks.mesos.service import LAUNCHER
 
 TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos}
 """Each is a module and a program of the package `facts`."""
+IDENTITY = ("identity", "authorities")
+"""Programs that come last, and need no variables of their own."""
 
 
 def gather(
@@ -85,7 +87,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 def _script() -> str:
     folder = importlib.resources.files(facts)
     return without_comments(
-        "".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", *TOPICS))
+        "".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", *TOPICS, *IDENTITY))
     )
 
 
@@ -171,6 +173,7 @@ class FactsReader(PrintedValues):
             ssh=ssh.read(self),
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
+            identity=identity.read(self),
         )
 
 

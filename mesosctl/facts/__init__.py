@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
@@ -140,6 +141,7 @@ class Facts:
     packages: PackageFacts = field(default_factory=PackageFacts)
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)
     mesos: MesosFacts = field(default_factory=MesosFacts)
+    identity: IdentityFacts = field(default_factory=IdentityFacts)
 
     @property
     def python(self) -> str:

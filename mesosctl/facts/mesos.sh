@@ -76,11 +76,13 @@ mesos_zk() {
 	tell mesos_zk "$1 $_url ${_login%% *}"
 }
 
-# mesos_seeks PROGRAM URL: the path in ZooKeeper where an agent or Marathon looks for the masters.
+# mesos_seeks PROGRAM URL: the servers, and the path in ZooKeeper, where an agent or Marathon looks for the masters.
 mesos_seeks() {
 	_url=$2
 	case $_url in file://*) _url=$(cat "${_url#file://}" 2>/dev/null) ;; esac
 	case $_url in zk://*/*) _url=${_url#zk://} && _url=${_url##*@} && tell mesos_seeks "$1 /${_url#*/}" ;; esac
+	_url=${_url##*@}
+	note mesos_follows "${_url%%/*}"
 }
 
 # mesos_rejects FILE DIRECTORY: whether the agent has exited in the last minute, and since the file was written, because

@@ -79,7 +79,6 @@ def diagnose(
         *_problems(status, _hosts(lost), _hosts(cause for cause in checks if cause.id == "ports")),
         *declared,
         *_installed(certificates or {}, _hosts(declared), now),
-        *_missing_secrets(cluster, certificates or {}),
         *_paths(cluster, facts),
     ]
     found += _services(status, _hosts(found))
@@ -164,20 +163,13 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
             yield Cause("moving", "not completely secured", (), evidence, "mesosctl secure")
         if stored and stored.rotating:
             evidence = "passwords that are being replaced are still accepted"
-            yield Cause("rotation", "unfinished rotation", (), evidence, "mesosctl secure --rotate")
+            command = "mesosctl recover secrets" if stored.is_recovering else "mesosctl secure --rotate"
+            yield Cause("rotation", "unfinished rotation", (), evidence, command)
         return
     tls = cluster.mesos.tls
     for host in cluster.hosts if tls else ():
         if tls and host.certificate:
             yield from _certificate(host.certificate, host.name, f"replace {tls.certificate}, then {BOOTSTRAP}", now)
-
-
-def _missing_secrets(cluster: Cluster, certificates: Mapping[str, str]) -> Iterator[Cause]:
-    """Another control machine has secured the cluster."""
-    path = ClusterState(cluster.state_dir).secrets
-    if cluster.secure and certificates and not path.exists():
-        fix = "`mesosctl state export FILE` on the machine that has them, `mesosctl state import FILE` here"
-        yield Cause("secrets", "this machine lacks the cluster's passwords", (), f"{path} is missing", fix)
 
 
 def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:

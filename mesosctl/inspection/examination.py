@@ -6,12 +6,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.engine.run import Run
-from mesosctl.inspection import work_causes
+from mesosctl.inspection import control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import findings, proxy
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather
 from mesosctl.model import Role
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.safety_checks import authority, identity
 
 
 @dataclass(frozen=True, slots=True)
@@ -35,12 +37,22 @@ def examine(run: Run, *, probe: bool) -> Examination:
     status = gather(run)
     if run.report.interrupted:
         raise KeyboardInterrupt
+    own_faults = identity.refusals(cluster, run.facts)
+    if own_faults and control_machine.misleads(own_faults[0]):
+        return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, findings(cluster, run.facts, failures), status, certificates=certificates)
-    probes = _probes(run, status, causes) if probe else []
-    causes = [*work_causes.of_authority(cluster, status), *causes]
+    probes = _probes(run, status, causes) if probe and not own_faults else []
+    causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status)]
     return Examination(status, tuple(causes), tuple(probes))
+
+
+def _cause(refusal: Refusal) -> Cause:
+    hosts = tuple(refusal.where.split(", ")) if refusal.where else ()
+    if refusal.id == authority.CLUSTER_SECRETS:
+        return Cause("secrets", "missing secrets", hosts, refusal.what, refusal.fix)
+    return Cause("identity", "the inventory does not fit the hosts", hosts, refusal.what, refusal.fix)
 
 
 def _probes(run: Run, status: ClusterStatus, causes: Sequence[Cause]) -> list[AgentProbe]:

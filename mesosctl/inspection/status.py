@@ -15,6 +15,7 @@ from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
 from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection import control_machine
 from mesosctl.model import Cluster, Host
 from mesosctl.model.app_diagnosis import AppDiagnosis
 from mesosctl.report import HostFailure
@@ -24,6 +25,7 @@ from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
+from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
 
 FULL_KIB = 16 * 1024
@@ -39,6 +41,8 @@ class ClusterStatus:
     healths: Mapping[str, Health | None] = field(default_factory=dict)
     """The health of each component, by its key in the JSON document. None if the cluster does not have it, or if not
     all of its hosts were asked."""
+    out_of_date: Refusal | None = None
+    """What this control machine lacks."""
 
     @property
     def green(self) -> bool:
@@ -77,6 +81,9 @@ class ClusterStatus:
         return {
             "hosts": [_document(host) for host in self.hosts],
             **{key: asdict(health) if health else None for key, health in self.healths.items()},
+            "out_of_date": {key: getattr(self.out_of_date, key) for key in ("id", "what", "fix")}
+            if self.out_of_date
+            else None,
         }
 
 
@@ -114,7 +121,7 @@ def gather(run: Run) -> ClusterStatus:
             "prefix": cluster.mesos.prefix,
         }
         questions = [component.probe.ask(cluster, host) for component in present]
-        questions += [interpreter.question(), certificate_expiry.question(cluster)]
+        questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
         return "".join((script("engine/room.sh", {}), script("inspection/status.sh", variables), *questions))
 
     answers = ask(run, "status", body)
@@ -125,7 +132,8 @@ def gather(run: Run) -> ClusterStatus:
         for host in run.hosts
     )
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
-    return ClusterStatus(hosts=hosts, healths={probe.summary_key: probe.judge(cluster, hosts) for probe in probes})
+    healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}
+    return ClusterStatus(hosts=hosts, healths=healths, out_of_date=control_machine.out_of_date(cluster, answers))
 
 
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:

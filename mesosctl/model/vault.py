@@ -2,6 +2,11 @@
 
 from __future__ import annotations
 
+import base64
+import binascii
+import functools
+import hashlib
+import re
 from collections.abc import Mapping
 from dataclasses import field
 from typing import NamedTuple
@@ -10,6 +15,38 @@ from mesosctl.frozen import frozen
 
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
 """Principals: of people and tools, of agents, of Marathon as a framework."""
+
+OBTAIN = (
+    "run `mesosctl state export FILE` on a machine that has the current ones, and `mesosctl state import FILE` here. "
+    "If no machine or backup has them: mesosctl recover secrets"
+)
+"""How a control machine gets the secrets of a cluster."""
+
+_CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END")
+_MADE = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
+"""The end of the name that `security.certificates.authority` gives an authority."""
+
+
+class Authority(NamedTuple):
+    """A certificate authority that mesosctl has made."""
+
+    fingerprint: str
+    made: str
+    """Date and time, in UTC."""
+
+
+@functools.lru_cache(maxsize=16)  # all hosts have the same
+def authorities(pem: str) -> tuple[Authority, ...]:
+    """The authorities among some certificates that mesosctl has made. Line breaks may be missing."""
+    try:
+        certificates = [base64.b64decode(text) for text in _CERTIFICATE.findall(pem)]
+    except (binascii.Error, ValueError):
+        return ()
+    return tuple(
+        Authority(hashlib.sha256(der).hexdigest(), made[1].decode())
+        for der in certificates
+        if (made := _MADE.search(der))
+    )
 
 
 class Identity(NamedTuple):
@@ -39,6 +76,7 @@ class Generation:
     made: float
     """In seconds since the epoch."""
     authority: Identity = field(repr=False)
+    """Its key is "" if the generation was recovered from the hosts, which never have it."""
     passwords: Mapping[str, str] = field(repr=False, hash=False)
     """By principal."""
     zookeeper: str = field(repr=False)
@@ -59,6 +97,21 @@ class Vault:
     """The password of Marathon's keystores."""
     rotating: bool = False
     """A rotation has begun, and not all hosts are known to have forgotten the old generation."""
+    retired: tuple[str, ...] = ()
+    """The fingerprints of the authorities that rotations have replaced."""
+
+    @property
+    def newest(self) -> Generation:
+        return max(self.generations, key=lambda generation: generation.made)
+
+    @property
+    def is_recovering(self) -> bool:
+        """Whether the generation in use was read from the hosts."""
+        return not self.generations[0].authority.key
+
+    @property
+    def authorities(self) -> tuple[Authority, ...]:
+        return authorities(self.trusted)
 
     @property
     def passwords(self) -> Mapping[str, str]:

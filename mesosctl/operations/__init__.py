@@ -6,7 +6,7 @@ carries out that plan. Both reach the hosts and the cluster's APIs through a `co
 `runner.perform` does the rest, once for the whole operation and in this order:
 
 1. It takes the locks, and begins the audit record.
-2. It surveys the selected hosts and the cluster's servers.
+2. It surveys the selected hosts and the cluster's servers, and refuses hosts of another cluster.
 3. It checks the operation's `preconditions`.
 4. It calls `plan`, shows the plan, and asks.
 5. It calls `apply`, ends the audit record, and releases the locks.

@@ -53,6 +53,10 @@ class Operation(ABC, Generic[P, R]):
 
     action: str
     """Its name in locks, reports and the audit log."""
+    may_shrink = False
+    """Whether it applies an inventory from which all hosts but a single server may have been deleted."""
+    works_without_secrets = False
+    """Whether the operator may accept that this machine lacks the current secrets of a secured cluster."""
 
     def hosts(self, context: Context) -> Sequence[Host]:
         """The hosts that are locked before the plan is made."""

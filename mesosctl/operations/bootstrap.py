@@ -23,6 +23,7 @@ class BootstrapPlan(Plan):
 class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     action: str = "bootstrap"
     use_canary: bool = True
+    may_shrink = True
 
     def plan(self, context: Context) -> BootstrapPlan:
         proxy.warn(context, overrides=context.preview)

@@ -18,9 +18,11 @@ from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Keys, Secret
 from mesosctl.operations import workflow
 from mesosctl.operations.events import Events
+from mesosctl.operations.refusals import refuse
 from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
+from mesosctl.tasks.safety_checks import identity
 from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
@@ -105,6 +107,8 @@ class Context:
     events: Events = field(default_factory=Events)
     accepted: Collection[str] = ()
     """The ids of the safety checks that the operator overrides."""
+    works_without_secrets: bool = False
+    """As of the operation."""
     preview: bool = False
     """Whether somebody will read the plan before it is applied."""
     diff: bool = False
@@ -163,8 +167,12 @@ class Context:
         finally:
             apis.close()
 
-    def survey(self, locked: Sequence[Host], others: Sequence[Host] = ()) -> None:
-        """Gather the facts of hosts, and lock the first of them. Raises RefusedError if another run has a lock."""
+    def survey(self, locked: Sequence[Host], others: Sequence[Host] = (), *, may_shrink: bool = True) -> None:
+        """Gather the facts of hosts, and lock the first of them. Nothing is written to a host that was not surveyed.
+
+        Raises RefusedError if another run has a lock, if a host belongs to another cluster, or if this machine is out
+        of date; see `safety_checks.identity`.
+        """
         self.ledger.end_survey()
         hosts = list({host.name: host for host in (*locked, *others)}.values())
         with self.on(*hosts)._watch([], quiet=True) as listener:
@@ -172,6 +180,10 @@ class Context:
             run.gather(unlocked={host.name for host in others} - {host.name for host in locked})
         self.ledger.facts.update(run.facts)
         self.ledger.unreachable.update(run.report.failures)
+        refusals = identity.refusals(self.cluster, self.ledger.facts, self.accepted, may_shrink=may_shrink)
+        if self.works_without_secrets:
+            refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
+        refuse(refusals, self.accepted, command=self.action if self.works_without_secrets else "bootstrap")
 
     def execute(self, steps: Sequence[Step], mode: Mode, *, guarded: bool = True, final: bool = False) -> Report:
         """Take the selected hosts through the steps; see `workflow.execute`. Returns the report, also after Ctrl-C.

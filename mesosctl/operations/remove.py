@@ -84,6 +84,7 @@ class FinishDeparture(Operation[Plan, Outcome]):
 
     action: str
     name: str
+    may_shrink = True
 
     def plan(self, context: Context) -> Plan:
         plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")

@@ -52,6 +52,8 @@ class Replace(Operation[Succession, Outcome]):
         joined = context.with_inventory(text)
         new = joined.cluster.host(self._name)
         host_keys = _unknown_keys(joined.cluster, new)
+        if not host_keys:
+            joined.survey([], [new])
         joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]

@@ -30,7 +30,7 @@ from mesosctl.operations.keys import locked_out
 from mesosctl.report import Report
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
-from mesosctl.tasks import Stage
+from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.status import majority
@@ -57,6 +57,7 @@ class ResetPlan(Plan):
 class Reset(Operation[ResetPlan, Outcome]):
     data: bool
     action = "reset"
+    works_without_secrets = True
 
     def plan(self, context: Context) -> ResetPlan:
         refuse(context.cluster, context.limit)
@@ -212,5 +213,6 @@ def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
             apply="false",
             revert=f"rm -rf {STATE_DIR}",
-        )
+        ),
+        identity.removed(),
     ]

@@ -11,6 +11,7 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
+from mesosctl.model.vault import OBTAIN
 from mesosctl.operations import services
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
@@ -146,7 +147,7 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
         raise MesosctlError(
             "the masters or Marathon log in to ZooKeeper with other credentials than this machine; nothing was changed",
-            fix="correct zookeeper.credentials; with `secure: true`, import the current state: mesosctl state import",
+            fix=f"correct zookeeper.credentials; with `secure: true`, {OBTAIN}",
         )
 
 

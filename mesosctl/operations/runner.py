@@ -13,15 +13,15 @@ from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.mask import Mask
-from mesosctl.model import Host, Role
+from mesosctl.model import Cluster, Host
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.report import HostReport, Report, new_run_id
+from mesosctl.tasks import identity
+from mesosctl.tasks.safety_checks import authority
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
-SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER})
-"""Roles whose hosts are surveyed even if they are not selected: they hold what makes the hosts one cluster."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,13 +50,14 @@ def perform(
     """
     ledger = Ledger(sources=context.ledger.sources)
     context = replace(context, action=operation.action, preview=dry_run or not yes, ledger=ledger)
+    context = replace(context, works_without_secrets=operation.works_without_secrets)
     hosts = operation.hosts(context)
     with ExitStack() as stack:
         stack.callback(ledger.end_survey)
         if not dry_run:
             stack.enter_context(_locked_and_audited(context, hosts))
-        servers = [host for host in context.cluster.hosts if host.roles & SERVERS]
-        context.survey(hosts, [host for host in servers if host.name not in operation.lost()])
+        witnesses = [host for host in _witnesses(context.cluster) if host.name not in operation.lost()]
+        context.survey(hosts, witnesses, may_shrink=operation.may_shrink)
         for precondition in operation.preconditions():
             precondition(context)
         plan = operation.plan(context)
@@ -68,6 +69,11 @@ def perform(
             context.events.confirm(plan.question, plan.answer)
             ledger.end_survey()  # the operator may have taken a long time
         return Performed(plan, _apply(operation, plan, context))
+
+
+def _witnesses(cluster: Cluster) -> Sequence[Host]:
+    """The hosts that are surveyed even if they are not selected. Before new secrets are made, no host may have any."""
+    return cluster.hosts if cluster.vault and not authority.has_secrets(cluster) else identity.servers(cluster)
 
 
 def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:

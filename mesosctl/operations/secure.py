@@ -61,6 +61,8 @@ class Secure(Operation[SecurePlan, Outcome]):
             plan = planned(context.accepting(FRAMEWORKS), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
         if self.change is SecureChange.ROTATE:
+            if cluster.vault and cluster.vault.is_recovering:  # it may lack the certificate of a host that was down
+                raise RefusedError("the recovery of the secrets is not finished", fix="run: mesosctl recover secrets")
             expect(context.accepting(FRAMEWORKS).execute(steps, PLAN), AGAIN)  # the safety checks may refuse
             return SecurePlan(question="Rotate them?", steps=steps)
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())

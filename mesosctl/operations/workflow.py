@@ -21,9 +21,9 @@ from mesosctl.operations import key_files as keys
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
 from mesosctl.security import vault
-from mesosctl.tasks import safety_checks
+from mesosctl.tasks import identity, safety_checks
 from mesosctl.tasks.mesos.service import MASTER
-from mesosctl.tasks.safety_checks import zookeeper_members
+from mesosctl.tasks.safety_checks import authority, zookeeper_members
 from mesosctl.tasks.zookeeper import tls
 
 
@@ -94,6 +94,7 @@ def execute(
     seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
     if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
         refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts))
+    _keep_secrets(run, steps, store=mode.write, accepted=accepted)
     cluster = _with_generated(run, steps, others, seen, store=mode.write, make_keys=guarded)
     cluster = _with_present_tls(run, cluster, steps, seen)
     _go_forward(run, cluster, source.steps(steps) if source else steps, mode, guarded=guarded)
@@ -163,17 +164,27 @@ def _check_safety(
     return seen
 
 
+def _keep_secrets(run: Run, steps: Sequence[Step], *, store: bool, accepted: Collection[str]) -> None:
+    """Store the certificates and passwords before a host gets them."""
+    cluster, chapters = run.cluster, {name for step in steps for name in step.stage.tasks}
+    if not (cluster.vault and run.alive and chapters & {"zookeeper", "mesos", "marathon"}):
+        return
+    if not authority.has_secrets(cluster):
+        others = [host for host in identity.servers(cluster) if host.name not in run.report.hosts]
+        refusals.refuse(authority.unseen(cluster, run.facts | run.facts_of(others)), accepted)
+    if store:
+        vault.keep(cluster)
+
+
 def _with_generated(
     run: Run, steps: Sequence[Step], others: Sequence[Host], seen: dict[str, Facts], *, store: bool, make_keys: bool
 ) -> Cluster:
     """The cluster with what the inventory does not have and the steps need: SSH keys, and the bundled runtime.
 
-    `seen` has the facts of the `others`. With `store` new keys and passwords are kept. Without `make_keys` the caller
+    `seen` has the facts of the `others`. With `store` new keys are kept. Without `make_keys` the caller
     has chosen the SSH keys.
     """
     cluster, chapters = run.cluster, {name for step in steps for name in step.stage.tasks}
-    if store and chapters & {"zookeeper", "mesos", "marathon"}:
-        vault.keep(cluster)
     if "ssh_keys" in chapters:
         if make_keys and store:
             cluster = replace(cluster, keys=keys.ensure(cluster))

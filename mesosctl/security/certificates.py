@@ -66,6 +66,23 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime) -> Certified:
     return Certified(_signed(builder, key, _key(by)), "", names, (now + VALID).timestamp())
 
 
+def adopted(identity: Identity, authorities: str) -> Certified | None:
+    """A certificate that a host already has; None unless it fits its key and one of these authorities issued it."""
+    from cryptography import x509
+
+    try:
+        certificate = x509.load_pem_x509_certificate(identity.certificate.encode())
+        issuers = [each.subject for each in x509.load_pem_x509_certificates(authorities.encode())]
+        if certificate.issuer not in issuers or certificate.public_key() != _key(identity).public_key():
+            return None
+        names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (ValueError, x509.ExtensionNotFound):
+        return None
+    return Certified(
+        identity, "", tuple(str(name.value) for name in names), certificate.not_valid_after_utc.timestamp()
+    )
+
+
 def keystore(its: Identity, authorities: str, password: str) -> str:
     """Return a host's certificate and key, with the authorities that it trusts, as PKCS #12 in base64."""
     from cryptography import x509

@@ -11,6 +11,7 @@ import secrets
 from collections.abc import Mapping
 from dataclasses import asdict, replace
 from datetime import UTC, datetime, timedelta
+from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError, RefusedError
@@ -20,6 +21,7 @@ from mesosctl.model.vault import AGENT, MARATHON, OPERATOR, Certified, Generatio
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.security import certificates
 
+PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
 RENEWED = timedelta(days=400)
 """A certificate is replaced as soon as it is valid for less than this."""
@@ -30,30 +32,44 @@ SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.AGENT, Role.MARATHON})
 def read(state: ClusterState) -> Vault | None:
     """The stored secrets; None if there are none. Raises MesosctlError."""
     try:
-        found = json.loads(state.secrets.read_text(encoding="utf-8"))
-        return Vault(
+        return parse(state.secrets.read_bytes())
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError) as error:
+        reason = (isinstance(error, OSError) and error.strerror) or "it is damaged"
+        raise MesosctlError(
+            f"the cluster's certificates and passwords cannot be read: {reason}",
+            where=str(state.secrets),
+            fix="take them from a backup, or from another operator's machine (mesosctl state import). If there is "
+            f"none, move {state.secrets} away and run: mesosctl recover secrets",
+        ) from None
+
+
+def parse(content: bytes) -> Vault:
+    """The secrets in the content of their file. Raises ValueError if it is damaged."""
+    try:
+        document = json.loads(content)
+        vault = Vault(
             generations=tuple(
                 Generation(
                     each["made"],
                     Identity(*each["authority"]),
                     each["passwords"],
-                    each.get("zookeeper") or found["zookeeper"],  # once all generations had the same
+                    each.get("zookeeper") or document["zookeeper"],  # once all generations had the same
                 )
-                for each in found["generations"]
+                for each in document["generations"]
             ),
-            hosts={name: _certified(each) for name, each in found["hosts"].items()},
-            keystore=found["keystore"],
-            rotating=found.get("rotating", len(found["generations"]) > 1),
+            hosts={name: _certified(each) for name, each in document["hosts"].items()},
+            keystore=document["keystore"],
+            rotating=document.get("rotating", len(document["generations"]) > 1),
+            retired=tuple(document.get("retired", ())),
         )
-    except FileNotFoundError:
-        return None
-    except (OSError, ValueError, TypeError, KeyError) as error:
-        reason = (isinstance(error, OSError) and error.strerror) or "it is damaged"
-        raise MesosctlError(
-            f"the cluster's certificates and passwords cannot be read: {reason}",
-            where=str(state.secrets),
-            fix="take them from a backup, or from another operator's machine (mesosctl state import)",
-        ) from None
+        is_whole = len(vault.authorities) == len(vault.generations) and {*PRINCIPALS} <= {*vault.passwords}
+    except (TypeError, LookupError, AttributeError) as error:
+        raise ValueError(error) from None
+    if not is_whole:
+        raise ValueError("an authority or a password is missing")
+    return vault
 
 
 def _certified(found: Mapping[str, Any]) -> Certified:
@@ -64,7 +80,7 @@ def completed(vault: Vault | None, cluster: str, hosts: tuple[Host, ...], more: 
     """The secrets with all that is missing: a first generation, and certificates for hosts that have none or whose
     certificate ends soon. `more` are further names of the hosts' pages. Removed hosts are forgotten."""
     now = datetime.now(UTC)
-    vault = vault or Vault((generation(cluster, now),), {}, _password())
+    vault = vault or Vault((generation(cluster, now),), {}, password())
     found = {}
     for host in hosts:
         if host.roles & SERVERS:
@@ -75,8 +91,11 @@ def completed(vault: Vault | None, cluster: str, hosts: tuple[Host, ...], more: 
 
 def _of_host(vault: Vault, host: Host, names: tuple[str, ...], now: datetime) -> Certified:
     present = vault.hosts.get(host.name)
-    if not present or present.names != names or present.until - now.timestamp() < RENEWED.total_seconds():
-        present = certificates.certified(vault.generations[0].authority, names, now)
+    is_due = present and (present.names != names or present.until - now.timestamp() < RENEWED.total_seconds())
+    # A recovered authority cannot sign, and not all hosts may trust its successor yet.
+    if not present or (is_due and not vault.is_recovering):
+        signer = next(each.authority for each in vault.generations if each.authority.key)
+        present = certificates.certified(signer, names, now)
     if host.has(Role.MARATHON) and not present.keystore:
         present = replace(present, keystore=certificates.keystore(present.identity, vault.trusted, vault.keystore))
     return present
@@ -84,8 +103,8 @@ def _of_host(vault: Vault, host: Host, names: tuple[str, ...], now: datetime) ->
 
 def generation(cluster: str, now: datetime) -> Generation:
     """A new one."""
-    passwords = {name: _password() for name in (OPERATOR, AGENT, MARATHON)}
-    return Generation(now.timestamp(), certificates.authority(cluster, now), passwords, _password())
+    passwords = {name: password() for name in PRINCIPALS}
+    return Generation(now.timestamp(), certificates.authority(cluster, now), passwords, password())
 
 
 def advance(cluster: Cluster) -> Vault:
@@ -98,17 +117,26 @@ def advance(cluster: Cluster) -> Vault:
         present = read(state)
         if not present:
             raise MesosctlError("the cluster has no passwords yet", fix="run: mesosctl secure")
-        first, *others = present.generations
-        steps: tuple[Generation, ...] = (first,)
+        (first, *others), newest = present.generations, present.newest
         if not others:
-            new = generation(cluster.name, datetime.now(UTC))
-            # Apache Mesos logs in with one password only
-            steps = (first, new if cluster.distribution == "bundled" else replace(new, zookeeper=first.zookeeper))
-        elif first.made < others[0].made:
-            steps = (others[0], first)
-        found = replace(present, generations=steps, hosts={}, rotating=True)
-        write(state, found)
-    return found
+            advanced = with_successor(replace(present, hosts={}), cluster)
+        elif first is not newest:
+            former = (each for each in present.generations if each is not newest)
+            advanced = replace(present, generations=(newest, *former), hosts={}, rotating=True)
+        else:
+            retired = (*present.retired, *(authority.fingerprint for authority in present.authorities[1:]))
+            advanced = replace(present, generations=(first,), hosts={}, rotating=True, retired=retired)
+        write(state, advanced)
+    return advanced
+
+
+def with_successor(vault: Vault, cluster: Cluster) -> Vault:
+    """The first step of a rotation: a new generation is accepted, and not used yet."""
+    new = generation(cluster.name, datetime.now(UTC))
+    new = replace(new, made=max(new.made, vault.newest.made + 1))  # another machine's clock may have been ahead
+    if cluster.distribution != "bundled":  # Apache Mesos logs in with one password only
+        new = replace(new, zookeeper=vault.zookeeper)
+    return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
 def finish(cluster: Cluster) -> None:
@@ -140,11 +168,19 @@ def write(state: ClusterState, vault: Vault) -> None:
 
     The caller holds the state's folder. Raises OSError.
     """
-    write_private(state.secrets, json.dumps(asdict(vault), indent=1) + "\n")
-    write_private(state.authorities, vault.trusted)
-    write_private(state.password, vault.passwords[OPERATOR] + "\n")
+    for path, content in files(state, vault).items():
+        write_private(path, content)
 
 
-def _password() -> str:
+def files(state: ClusterState, vault: Vault) -> dict[Path, str]:
+    """The content of the files that `write` writes."""
+    return {
+        state.secrets: json.dumps(asdict(vault), indent=1) + "\n",
+        state.authorities: vault.trusted,
+        state.password: vault.passwords[OPERATOR] + "\n",
+    }
+
+
+def password() -> str:
     """Of letters, digits, `-` and `_`: every file and address can hold it as it is."""
     return secrets.token_urlsafe(PASSWORD_BYTES)

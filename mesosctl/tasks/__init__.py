@@ -50,7 +50,7 @@ STAGES: tuple[Stage, ...] = (
     Stage(
         "configure",
         "Configuration of ZooKeeper, Mesos and Marathon",
-        ("zookeeper", "mesos", "mesos_service", "marathon"),
+        ("identity", "zookeeper", "mesos", "mesos_service", "marathon"),
     ),
     Stage("zookeeper", "The ZooKeeper ensemble", ("zookeeper_service",), quorum_role=Role.ZOOKEEPER),
     Stage("masters", "The masters", ("mesos_master_service",), quorum_role=Role.MASTER),

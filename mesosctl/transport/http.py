@@ -70,8 +70,10 @@ class HttpServer:
         ca_file: Path | None = None,
         authorities: str = "",
         dial: Dial | None = None,
+        advice: Mapping[str, str] | None = None,
     ) -> None:
         """`ca_file`: the only trusted authorities, in PEM. None: `authorities`, as PEM, or else the system's.
+        `advice` replaces the fixes of failures, by their cause.
 
         Raises UsageError, MesosctlError.
         """
@@ -91,6 +93,7 @@ class HttpServer:
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
         self._dial = dial or _direct
+        self._advice = advice or {}
         self._connection: http.client.HTTPConnection | None = None
 
     @property
@@ -191,6 +194,11 @@ class HttpServer:
             raise
 
     def _failure(self, error: Exception) -> TransportError:
+        failure = self._explained(error)
+        fix = self._advice.get(failure.cause, failure.fix)
+        return TransportError(failure.cause, failure.what, host=self.name, fix=fix)
+
+    def _explained(self, error: Exception) -> TransportError:
         """Turn an error of sockets, TLS or HTTP into one that users understand."""
         if isinstance(error, ssl.SSLCertVerificationError):
             return TransportError(

@@ -106,13 +106,6 @@ def test_a_cluster_that_is_half_secured(tmp_path):
     assert found == [("moving", ())]
 
 
-def test_a_control_machine_without_the_passwords(tmp_path):
-    cluster, installed = replace(CLUSTER, secure=True, state_dir=tmp_path), certificate(NOW + timedelta(days=100))
-    status = ClusterStatus(hosts=(), healths={})
-    assert [cause.id for cause in diagnose(cluster, {}, (), status, NOW, {"z1": installed})] == ["secrets"]
-    assert not diagnose(cluster, {}, (), status, NOW, {}), "bootstrap has not made any yet"
-
-
 def test_tasks_without_an_owner():
     alone = replace(HOSTS[0], roles=frozenset({Role.MASTER}))
     state = HostStatus(host="z1", standings={Role.MASTER: MasterState(standing="leader", disconnected=1)})

@@ -8,6 +8,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster
 from mesosctl.tasks import safety_checks
+from mesosctl.tasks.safety_checks import identity
 
 ID = "safety"
 
@@ -29,7 +30,10 @@ def findings(
     """
     errors = {(finding.check, finding.host) for finding in others if finding.severity is CheckSeverity.ERROR}
     refused: set[str] = set()
-    for refusal in safety_checks.refusals(cluster, {**unchecked, **facts}, in_steps=not unchecked):
+    everyone = {**unchecked, **facts}
+    # What the other checks would say about another cluster's hosts misleads.
+    refusals = identity.refusals(cluster, everyone) or safety_checks.refusals(cluster, everyone, in_steps=not unchecked)
+    for refusal in refusals:
         names = _hosts(cluster, refusal.where)
         for name in names or [""]:
             refused.add(name)

@@ -27,7 +27,10 @@ AT_ONCE = 256
 CONNECT_SECONDS = 60
 SETTLE_SECONDS = 60
 """How long a tree may keep changing before its copy is given up."""
-LOGIN = "zookeeper.credentials must be those with which the nodes were made"
+LOGIN = (
+    "zookeeper.credentials must be those with which the nodes were made; "
+    "`mesosctl status` says if this machine is out of date"
+)
 OWN = "/zookeeper"
 """The tree that the servers use themselves."""
 

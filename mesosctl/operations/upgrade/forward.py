@@ -13,6 +13,7 @@ from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import APPLY, Mode
+from mesosctl.tasks import identity
 from mesosctl.tasks.mesos.releases import outdated
 from mesosctl.tasks.status import HostStatus
 
@@ -112,12 +113,12 @@ class Finalize(Operation[FinalizePlan, Outcome]):
 
 
 def _due(plan: Report) -> set[str]:
-    """The hosts where an upgrade changes something besides keeping the present files and removing old releases."""
-    aside = outdated().name
+    """The hosts where an upgrade changes something besides its records and old releases."""
+    aside = (outdated().name, identity.RESOURCE)
     return {
         name
         for name, host in plan.hosts.items()
         for stage in host.stages
         if stage.stage != upgrade.KEEP.name
-        and any(result.status is Status.PENDING and result.resource != aside for result in stage.results)
+        and any(result.status is Status.PENDING and result.resource not in aside for result in stage.results)
     }

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
+from mesosctl.model.vault import OBTAIN
 from mesosctl.tasks.common import bracketed, has_made_login, zookeeper_logins
 from mesosctl.tasks.refusal import Refusal, some
 
@@ -45,10 +46,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 
 def _way(cluster: Cluster) -> str:
     if has_made_login(cluster):
-        return (
-            "this control machine lacks the cluster's passwords: take them over from the one that secured the cluster "
-            "(mesosctl state export there, state import here)"
-        )
+        return f"this control machine lacks the cluster's passwords: {OBTAIN}"
     return (
         f"keep zookeeper.credentials; or first give the new login all rights to {cluster.mesos.zk_path} and "
         f"{cluster.marathon.zk_path} (`setAcl -R` of ZooKeeper's zkCli.sh, logged in with the old one), "

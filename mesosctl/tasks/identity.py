@@ -1,0 +1,65 @@
+"""The record by which a host knows its cluster. `safety_checks.identity` judges it.
+
+It is not in the host's manifest, so the `reset` of a release that does not know it deletes it with the folder.
+"""
+
+from __future__ import annotations
+
+from mesosctl.facts import Facts
+from mesosctl.facts.identity import ClusterRecord
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.once import once_per_cluster
+from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.types import Command, Resource
+from mesosctl.templates.filters import sh
+
+TITLE = "Identity"
+
+PATH = f"{STATE_DIR}/cluster"
+RESOURCE = "record of the cluster"
+SERVERS = frozenset({Role.ZOOKEEPER, Role.MASTER})
+"""The roles whose hosts hold what makes all hosts one cluster."""
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Nothing if the host has the record already: checking it again would cost every run a process."""
+    record = record_of(cluster, host, facts)
+    if record == facts.identity.record:
+        return []
+    lines = (f"name {record.name}", f"servers {' '.join(record.servers)}", f"addresses {' '.join(record.addresses)}")
+    text = f"printf '%s\\n' {' '.join(map(sh, lines))}"
+    check, apply = f'[ "$(cat {PATH})" = "$({text})" ]', f"{text} >{PATH}.new && mv {PATH}.new {PATH}"
+    return [Command(name=RESOURCE, check=check, apply=apply)]
+
+
+def removed() -> Resource:
+    """For `reset`."""
+    return Command(name=RESOURCE, check=f"[ -e {PATH} ]", apply="false", revert=f"rm -f {PATH}")
+
+
+def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
+    """A host keeps its former addresses, because hosts that missed the change still know it by them."""
+    addresses = tuple(sorted({host.address, *own_addresses(facts)}))
+    return ClusterRecord(name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses)
+
+
+def own_addresses(facts: Facts) -> set[str]:
+    """The addresses that a host has had, according to its record or, without one, its services."""
+    if facts.identity.record:
+        return set(facts.identity.record.addresses)
+    master, agent, zookeeper = facts.mesos.master, facts.mesos.agent, facts.zookeeper
+    own_id = zookeeper.directory(zookeeper.data_dir).myid
+    addresses = {peer.address.strip("[]") for number, peer in zookeeper.peers.items() if str(number) == own_id}
+    addresses |= {master.flags.get("hostname", "") if master else "", agent.flags.get("ip", "") if agent else ""}
+    return addresses - {"", "0.0.0.0"}
+
+
+@once_per_cluster
+def servers(cluster: Cluster) -> tuple[Host, ...]:
+    """The ZooKeeper servers and masters."""
+    return tuple(host for host in cluster.hosts if host.roles & SERVERS)
+
+
+@once_per_cluster
+def _addresses_of_servers(cluster: Cluster) -> tuple[str, ...]:
+    return tuple(sorted(host.address for host in servers(cluster)))

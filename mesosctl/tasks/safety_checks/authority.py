@@ -1,0 +1,94 @@
+"""Compares the certificate authority that the hosts trust with the one of this control machine."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from mesosctl.model import Cluster
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import OBTAIN, Authority, Vault, authorities
+from mesosctl.tasks import identity
+from mesosctl.tasks.refusal import Refusal
+
+CLUSTER_SECURED = "cluster-secured"
+CLUSTER_SECRETS = "cluster-secrets"
+HOST_AUTHORITY = "host-authority"
+
+Trusted = Mapping[str, Sequence[Authority]]
+"""The authorities that each host trusts."""
+
+
+def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Refusal]:
+    if refusal := out_of_date(cluster, trusted):
+        yield refusal
+    elif vault := cluster.vault:
+        known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
+        if strangers := [name for name, each in trusted.items() if each and each[0].fingerprint not in known]:
+            yield Refusal(
+                HOST_AUTHORITY,
+                ", ".join(strangers),
+                "trusts another certificate authority than the cluster's servers and this machine",
+                "check its address. If it is a host of this cluster, bootstrap can give it the right certificates",
+                may_be_accepted=True,
+            )
+
+
+def out_of_date(cluster: Cluster, trusted: Trusted) -> Refusal | None:
+    """What this machine lacks to manage a secured cluster; None if nothing."""
+    own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
+    trusted = {name: each for name, each in trusted.items() if each}
+    if not cluster.vault:
+        if all(own.issuperset(each) for each in trusted.values()):
+            return None
+        what = "this machine is out of date: the cluster is secured, but the inventory is not"
+        return Refusal(CLUSTER_SECURED, "", what, _newer_inventory(cluster), may_be_accepted=True)
+    servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
+    related = [each for each in trusted.values() if own.intersection(each)]
+    is_known = any(own.intersection(each) for each in servers or trusted.values())
+    if not trusted or (is_known and all(_is_current(cluster.vault, each) for each in related)):
+        return None
+    if not has_secrets(cluster):
+        what = "this machine does not have the cluster's certificates and passwords"
+    else:
+        theirs = max(authority.made for each in servers or trusted.values() for authority in each)
+        ours = max(authority.made for authority in cluster.vault.authorities)
+        what = (
+            "this machine is out of date: another one has rotated the cluster's certificates and passwords"
+            if is_known
+            else "this machine is out of date: its certificates and passwords are not those of the cluster "
+            f"(the hosts' were made on {theirs} UTC, this machine's on {ours})"
+        )
+    return Refusal(CLUSTER_SECRETS, "", what, OBTAIN)
+
+
+def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Refusal]:
+    """Refuses to make the secrets of a cluster whose servers may have some."""
+    servers = [host.name for host in identity.servers(cluster)]
+    if cluster.vault and servers and not has_secrets(cluster) and not any(name in reached for name in servers):
+        yield Refusal(
+            CLUSTER_SECRETS,
+            "",
+            "this machine has no certificates and passwords, and reaches no server to ask whether the cluster has any",
+            f"in a new cluster, start a server first. Otherwise {OBTAIN}",
+            may_be_accepted=True,
+        )
+
+
+def has_secrets(cluster: Cluster) -> bool:
+    """Whether the cluster's secrets are stored. Otherwise they were made when the inventory was read."""
+    return ClusterState(cluster.state_dir).secrets.exists()
+
+
+def _is_current(vault: Vault, trusted: Sequence[Authority]) -> bool:
+    """Whether a host is at the vault's step of a rotation, or at a neighbouring one from which the vault leads on."""
+    ours, theirs = set(vault.authorities), set(trusted)
+    if vault.authorities[0] not in theirs:
+        return False
+    if vault.generations[0] is not vault.newest:
+        return theirs <= ours
+    return theirs == ours or (len(ours) == 1 and vault.rotating)
+
+
+def _newer_inventory(cluster: Cluster) -> str:
+    advice = f"get the current inventory, or write `secure: true` into {cluster.path.name}"
+    return advice if has_secrets(cluster) else f"{advice}. It also needs the certificates and passwords: {OBTAIN}"

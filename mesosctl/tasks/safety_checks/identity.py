@@ -1,0 +1,142 @@
+"""Refuses hosts that belong to another cluster than the inventory's, and a control machine that is out of date.
+
+A cluster is identified by its servers, not by its name or a number. Every host names the ZooKeeper servers and masters
+that it works with, in its record and in the configuration that mesosctl has installed. Hosts that name a common server
+are one cluster. Servers change one at a time, so that holds in the middle of a change too, and no control machine has
+to remember anything. A host that names no server is new, or is left to the checks for software that others installed.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass, field
+
+from mesosctl.facts import Facts
+from mesosctl.facts.identity import addresses_in
+from mesosctl.model import Cluster
+from mesosctl.tasks import identity
+from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.tasks.safety_checks import authority
+
+OTHER_CLUSTER = "other-cluster"
+CLUSTER_NAME = "cluster-name"
+MOVE = "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
+
+
+@dataclass(slots=True)
+class _Group:
+    """Hosts that are one cluster. Its servers are given by name if the inventory has them, otherwise by address."""
+
+    servers: set[str]
+    hosts: list[str] = field(default_factory=list)
+
+
+def refusals(
+    cluster: Cluster, facts: Mapping[str, Facts], accepted: Collection[str] = (), *, may_shrink: bool = True
+) -> list[Refusal]:
+    """The refusals that are not `accepted`, given the facts of the hosts that were reached. They are of one kind:
+    advice about the name or the secrets would be wrong for a host of another cluster.
+
+    `may_shrink` is for a run that applies the inventory, which may be left with no host but one server.
+    """
+    facts = {host.name: facts[host.name] for host in cluster.hosts if host.name in facts}
+    names = _names(cluster, facts)
+    foreign = _foreign_groups(cluster, facts, names)
+    strangers = {host for group in foreign for host in group.hosts}
+    members = {name: each for name, each in facts.items() if name not in strangers}
+    if "zookeeper-login" in accepted:  # it has always been the way to open a secured cluster
+        accepted = {*accepted, authority.CLUSTER_SECURED}
+    for kind in (
+        (_refuse_group(cluster, group, facts) for group in foreign),
+        _other_members(cluster, members, names, may_shrink=may_shrink),
+        _other_names(cluster, members),
+        authority.refusals(cluster, {name: each.identity.authorities for name, each in members.items()}),
+    ):
+        if left := [refusal for refusal in kind if not (refusal.may_be_accepted and refusal.id in accepted)]:
+            return left
+    return []
+
+
+def _names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
+    """The inventory's hosts by everything that other hosts may call them."""
+    names = {address: name for name, each in facts.items() for address in identity.own_addresses(each)}
+    return names | {alias: host.name for host in cluster.hosts for alias in (host.name, host.address)}
+
+
+def _named_servers(facts: Facts) -> set[str]:
+    """The addresses of the servers that a host works with. An earlier release leaves the record as it is, so the
+    configuration counts too."""
+    mesos, record = facts.mesos, facts.identity.record
+    addresses = set(record.servers if record else ())
+    if facts.zookeeper.ours:
+        addresses |= {peer.address.strip("[]") for peer in facts.zookeeper.peers.values()}
+    for service, program in (("mesos-master", mesos.master), ("marathon", mesos.marathon)):
+        if program and service in mesos.installed:
+            addresses.update(addresses_in(",".join(program.zookeeper)))
+    if "mesos-master" in mesos.installed:
+        addresses.update(mesos.masters)
+    if mesos.installed & {"mesos-agent", "marathon"}:
+        addresses.update(facts.identity.followed)
+    return addresses
+
+
+def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
+    """All clusters among the hosts, except the one that has most of the inventory's servers."""
+    flags = (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags)
+    external = {address for each in flags for flag in ("master", "zk") for address in addresses_in(each.get(flag, ""))}
+    ignored = {*cluster.lost_hosts, *external} - {host.address for host in cluster.hosts}
+    groups: list[_Group] = []
+    for name, each in facts.items():
+        addresses = _named_servers(each) or ({name} if each.zookeeper.ours else set())
+        servers = {names.get(address, address) for address in addresses - ignored}
+        if not servers:
+            continue
+        group, *others = [group for group in groups if group.servers & servers] or [_Group(servers)]
+        for other in others:
+            group.servers |= other.servers
+            group.hosts += other.hosts
+            groups.remove(other)
+        groups += [] if group.hosts else [group]
+        group.servers |= servers
+        group.hosts.append(name)
+    declared = {host.name for host in identity.servers(cluster)}
+    listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
+    own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
+    return [group for group in groups if group is not own]
+
+
+def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Refusal:
+    record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
+    addresses = sorted(cluster.host(each).address if cluster.has_host(each) else each for each in group.servers)
+    name = f" ({record.name})" if record else ""
+    what = f"belongs to another cluster{name}, whose servers are {some(addresses, 'servers')}"
+    return Refusal(OTHER_CLUSTER, ", ".join(group.hosts), what, MOVE, may_be_accepted=True)
+
+
+def _other_members(
+    cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
+) -> Iterator[Refusal]:
+    """A server always names itself. So an inventory that has nothing else in common with its cluster is another one."""
+    if may_shrink and len(cluster.hosts) == 1:
+        return
+    for name, each in facts.items():
+        servers = _named_servers(each)
+        others = {address for address in (*servers, *each.identity.agents) if names.get(address) != name}
+        is_server = name in map(names.get, servers)
+        if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
+            what = f"is a server of a cluster with {some(sorted(others), 'hosts')}, and the inventory has none of these"
+            fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
+            yield Refusal(OTHER_CLUSTER, name, what, fix, may_be_accepted=True)
+
+
+def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    recorded = {name: each.identity.record.name for name, each in facts.items() if each.identity.record}
+    for other in sorted(set(recorded.values()) - {cluster.name}):
+        yield Refusal(
+            CLUSTER_NAME,
+            ", ".join(host for host, name in recorded.items() if name == other),
+            f"belongs to the cluster {other}, but the inventory is that of {cluster.name}",
+            f"check the inventory and the addresses in it. To rename the cluster, first copy the files of "
+            f"{cluster.state_dir.with_name(other)} to {cluster.state_dir}",
+            may_be_accepted=True,
+        )
