@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import os
+from contextlib import nullcontext
 from pathlib import Path
 
 import click
 
 from mesosctl.cli import outcome
 from mesosctl.cli.backup_file import file_options, opened, save, show
-from mesosctl.cli.common import agree, inventory_only_option
+from mesosctl.cli.common import accept_option, agree, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inventory.find import DEFAULT, VARIABLE
 from mesosctl.text import plural
@@ -59,31 +60,42 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     type=click.Path(dir_okay=False, path_type=Path),
     help=f"Where the inventory is or goes. Default: ${VARIABLE} or ./{DEFAULT}.",
 )
+@accept_option
 @file_options
-def import_(file: Path, inventory: Path | None, passphrase: str | None, dry_run: bool, yes: bool) -> ExitCode:
+def import_(
+    file: Path, inventory: Path | None, accepted: tuple[str, ...], passphrase: str | None, dry_run: bool, yes: bool
+) -> ExitCode:
     """Take over what an export or backup FILE holds of a control machine.
 
-    Adds what this machine lacks, and replaces what is older here; of an inventory that is replaced, a copy is kept.
-    This machine keeps its own operator's key if it has one.
+    Adds what this machine lacks, and replaces what is damaged or older here, keeping a copy. Refuses certificates and
+    passwords that are unrelated to this machine's. This machine keeps its own operator's key if it has one.
     """
     from mesosctl.operations.backup import controller
 
     found = opened(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
     try:
-        changes = list(controller.changes(found, target))
-        outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
-        if not changes:
-            click.echo(f"Nothing to change: this machine has all of {file}, made on {found.when} by {found.by}")
-            return ExitCode.OK
-        show(
-            f"From {file}, made on {found.when} by {found.by}, for the cluster {found.cluster}:",
-            (f"{change.path}  {change.what}" for change in changes),
-        )
-        if dry_run:
-            return ExitCode.CHANGES_PENDING
-        agree("Write these files?", yes)
-        controller.apply(changes, found.cluster)
+        with nullcontext() if dry_run else controller.locked(found.cluster):
+            changes = list(controller.changes(found, target, accepted))
+            kept = controller.kept(found, target, [change.path for change in changes])
+            outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
+            for path in kept:
+                click.echo(
+                    f"{path} was changed after this export, and stays. To get the exported one, delete it first."
+                )
+            if not changes:
+                click.echo(f"Nothing to change: this machine has all of {file}, made on {found.when} by {found.by}")
+                if not dry_run:
+                    controller.remember(found)
+                return ExitCode.OK
+            show(
+                f"From {file}, made on {found.when} by {found.by}, for the cluster {found.cluster}:",
+                (f"{change.path}  {change.what}" for change in changes),
+            )
+            if dry_run:
+                return ExitCode.CHANGES_PENDING
+            agree("Write these files?", yes)
+            controller.apply(changes, found)
     except OSError as error:
         raise MesosctlError(
             f"cannot be read or written: {error.strerror}", where=error.filename, fix="correct it, and run this again"

@@ -76,6 +76,11 @@ class ClusterState:
         return self.folder / "operator-password"
 
     @property
+    def revisions(self) -> Path:
+        """Which content of the inventory and its files was last exported or imported, as JSON."""
+        return self.folder / "revisions.json"
+
+    @property
     def audit(self) -> Path:
         """The audit log: one JSON object a line."""
         return self.folder / "audit.jsonl"

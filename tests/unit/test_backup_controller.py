@@ -4,17 +4,21 @@ from __future__ import annotations
 
 import os
 from dataclasses import replace
+from itertools import permutations
 from pathlib import Path
 
+import msgspec
 import pytest
 
+from mesosctl.engine.lock import ControllerLock
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import key_files as keys
 from mesosctl.operations.backup import controller
-from mesosctl.operations.backup.contents import Contents
+from mesosctl.operations.backup.contents import BackupFile, Contents
+from mesosctl.security import vault
 
 INVENTORY = """\
 name: c1
@@ -42,13 +46,16 @@ class Machine:
         return found
 
     def export(self) -> Contents:
-        return controller.collect(self.inventory, read(self.inventory), self.cluster)
+        cluster = self.cluster
+        contents = controller.collect(self.inventory, read(self.inventory), cluster)
+        controller.remember(contents)
+        return contents
 
-    def take(self, contents: Contents) -> list[str]:
+    def take(self, contents: Contents, *accepted: str) -> list[str]:
         """Import, and return the names of the files that were written."""
         self._patch.setenv("MESOSCTL_STATE", str(self.folder / "state"))
-        found = list(controller.changes(contents, self.inventory))
-        controller.apply(found, contents.cluster)
+        found = list(controller.changes(contents, self.inventory, accepted))
+        controller.apply(found, contents)
         assert not list(controller.changes(contents, self.inventory)), "a second import changes nothing"
         return [change.path.name for change in found]
 
@@ -96,10 +103,9 @@ def test_operators_take_turns(anna: Machine, bea: Machine) -> None:
 def test_an_old_export_changes_nothing_that_is_newer(anna: Machine, bea: Machine) -> None:
     old = anna.export()
     anna.inventory.write_text(anna.inventory.read_text() + "hosts_file: false\n")
-    later = old.inventory.modified + 5
     anna.state.known_hosts.write_text("192.0.2.1 ssh-ed25519 AAAAtwo\n192.0.2.2 ssh-ed25519 AAAAthree\n")
     for path in (anna.inventory, anna.state.known_hosts):
-        os.utime(path, (later + 5, later + 5))
+        os.utime(path, (0, 0))  # times say nothing
     assert anna.take(old) == []
     bea.take(old)
     assert set(bea.take(anna.export())) == {"inventory.yaml", "known_hosts"}
@@ -135,3 +141,70 @@ def test_both_machines_name_a_tarball_that_is_left_out(anna: Machine, bea: Machi
     assert "zk.tar.gz" in list(controller.summary(contents, anna.inventory, read(anna.inventory)))[-1]
     bea.take(contents)
     assert controller.absent(bea.inventory) == [bea.inventory.parent / "zk.tar.gz"]
+
+
+def secure(machine: Machine) -> None:
+    machine.inventory.write_text(machine.inventory.read_text() + "secure: true\n")
+    vault.keep(machine.cluster)
+
+
+def test_an_edit_that_is_undone_travels_too(anna: Machine, bea: Machine) -> None:
+    original = anna.inventory.read_text()
+    for text in (original, original + "hosts_file: false\n", original):
+        anna.inventory.write_text(text)
+        bea.take(anna.export())
+        assert bea.inventory.read_text() == text
+    assert len(list(bea.inventory.parent.glob("inventory.yaml.before-import*"))) == 2
+
+
+@pytest.mark.parametrize("name", ["secrets.json", "ca.pem", "operator-password", "id_ed25519", "inventory.yaml"])
+def test_a_damaged_file_is_replaced(name: str, anna: Machine) -> None:
+    secure(anna)
+    exported, path = anna.export(), anna.inventory if name == "inventory.yaml" else anna.state.folder / name
+    whole = path.read_bytes()
+    path.write_bytes(whole[:20])
+    assert name in anna.take(exported)
+    assert path.read_bytes() == whole
+
+
+def test_damaged_secrets_in_the_file_replace_nothing(anna: Machine) -> None:
+    secure(anna)
+    exported = anna.export()
+    with pytest.raises(RefusedError, match="in the file are damaged"):
+        anna.take(
+            msgspec.structs.replace(
+                exported, state={**exported.state, "secrets.json": BackupFile(b'{"generations": []}', 0)}
+            )
+        )
+
+
+def test_later_steps_of_rotations_replace_earlier_ones_and_never_the_reverse(anna: Machine, bea: Machine) -> None:
+    secure(anna)
+    exports = [anna.export()]
+    for _ in range(6):
+        vault.advance(anna.cluster)
+        exports.append(anna.export())
+    for one, other in permutations((0, 1, 2, 3, 6), 2):
+        bea.state.secrets.unlink(missing_ok=True)
+        bea.take(exports[one])
+        bea.take(exports[other])
+        assert bea.state.secrets.read_bytes() == exports[max(one, other)].state["secrets.json"].content
+
+
+def test_unrelated_authorities_are_a_conflict(anna: Machine, bea: Machine) -> None:
+    bea.take(anna.export())
+    secure(anna)
+    secure(bea)
+    own, exported = bea.state.secrets.read_bytes(), anna.export()
+    with pytest.raises(RefusedError, match="different certificate authorities"):
+        bea.take(exported)
+    bea.take(exported, "other-authority")
+    assert bea.state.password.read_text() == anna.state.password.read_text()
+    assert bea.state.secrets.with_name("secrets.json.before-import").read_bytes() == own
+
+
+def test_an_import_does_not_run_beside_an_operation(anna: Machine) -> None:
+    lock = ControllerLock(anna.cluster, "run", "secure")
+    with pytest.raises(RefusedError, match="another mesosctl is working"), controller.locked("c1"):
+        pass
+    lock.release()

@@ -193,7 +193,7 @@ def test_a_backup_takes_them_to_another_machine(
 ) -> None:
     contents = controller.collect(inventory, read(inventory), cluster)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "other"))
-    controller.apply(list(controller.changes(contents, inventory)), "demo")
+    controller.apply(list(controller.changes(contents, inventory)), contents)
     assert load_inventory(inventory).vault == cluster.vault
 
 

@@ -1,8 +1,8 @@
 """The files that a control machine has of a cluster: the inventory with the files that it names, keys, known hosts,
 audit log.
 
-`collect` reads them for a backup. `changes` finds what an import has to write: newer files stay, and a key that was
-replaced on either machine does not come back.
+`collect` reads them for a backup. `changes` finds what an import has to write, by content: what is missing, damaged or
+older here. A key that was replaced on either machine does not come back.
 """
 
 from __future__ import annotations
@@ -10,24 +10,34 @@ from __future__ import annotations
 import json
 import os
 import time
-from collections.abc import Iterator
-from contextlib import suppress
+from collections import defaultdict
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.engine.lock import owner
-from mesosctl.errors import RefusedError
+from msgspec.structs import replace
+
+from mesosctl.engine.lock import ControllerLock, owner
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState, state_home
+from mesosctl.operations.backup import revisions, secrets
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
-from mesosctl.private_files import state_folder, write_private
+from mesosctl.operations.backup.revisions import Revision
+from mesosctl.private_files import keep_copy, state_folder, write_private
+from mesosctl.report import new_run_id
+from mesosctl.security import vault
 from mesosctl.tasks.ssh_keys import key_of
 
 MAX_FILE = 1024 * 1024
 """Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""
 KEPT = ".before-import"
 """Suffix of the copy of a replaced file."""
+REVISIONS = ClusterState(Path()).revisions.name
+INVENTORY = "inventory"
+"""Its name among the revisions: each machine may call the file differently."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -45,16 +55,40 @@ def collect(inventory: Path, loaded: Loaded, cluster: Cluster, data: Data | None
     """Collect the files of this machine. Raises OSError."""
     folder = inventory.absolute().parent
     state = cluster.state_dir
-    kept = [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
-    return Contents(
+    paths = [path for path in sorted(state.iterdir()) if _is_kept(path)] if state.is_dir() else []
+    contents = Contents(
         cluster=cluster.name,
         made=time.time(),
         by=owner(),
         inventory=_file(inventory),
         files={str(path.relative_to(folder)): _file(path) for path in named(inventory, loaded)[0]},
-        state={path.name: _file(path) for path in kept},
+        state={path.name: _file(path) for path in paths},
         data=data,
     )
+    notes = BackupFile(revisions.text(_revisions(contents)), contents.made)
+    return replace(contents, state={**contents.state, REVISIONS: notes})
+
+
+def remember(contents: Contents) -> None:
+    """Note which revisions this machine has exported or imported. Raises MesosctlError."""
+    state = ClusterState(state_home() / contents.cluster)
+    with state_folder(state):
+        noted = _noted(state)
+        news = {name: each for name, each in _revisions(contents).items() if each.is_news_to(noted[name])}
+        write_private(
+            state.revisions, revisions.text({**{name: each for name, each in noted.items() if each.number}, **news})
+        )
+
+
+@contextmanager
+def locked(cluster: str) -> Iterator[None]:
+    """Keep operations from using this machine's files of a cluster. Raises RefusedError if one is running."""
+    placeholder = Cluster(name=cluster, hosts=(), path=Path(), state_dir=state_home() / cluster)
+    lock = ControllerLock(placeholder, new_run_id(), "state import")
+    try:
+        yield
+    finally:
+        lock.release()
 
 
 def named(inventory: Path, loaded: Loaded) -> tuple[list[Path], list[Path]]:
@@ -83,65 +117,134 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
         yield f"not {', '.join(map(str, others))}: copy this yourself if it is needed elsewhere"
 
 
-def changes(contents: Contents, inventory: Path) -> Iterator[ImportedFile]:
+def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:
     """The files that this machine has to write to have everything of a backup. `inventory` is the path for the
     inventory.
 
-    Raises RefusedError if another cluster's inventory is there, or if a later release wrote the state.
+    Raises RefusedError if another cluster's inventory or authority is there, or if the state is damaged or of a later
+    release.
     """
     if marker := _text(dict(contents.state), ClusterState(Path()).format.name):
         raise RefusedError(
             f"the control machine's files are in format {marker.strip()}, which this release does not support",
             fix=f"install the mesosctl of {contents.by}, or a newer one",
         )
-    if inventory.exists():
-        present = read_bytes(inventory.read_bytes(), inventory, require_secrets=False).cluster
-        if present and present.name != contents.cluster:
-            raise RefusedError(
-                f"this is the inventory of {present.name}, but the file is of the cluster {contents.cluster}",
-                where=str(inventory),
-                fix="name another file with --inventory",
-            )
-    yield from _newer(inventory, contents.inventory, "inventory")
+    loaded = read_bytes(inventory.read_bytes(), inventory, require_secrets=False) if inventory.exists() else None
+    if loaded and loaded.cluster and loaded.cluster.name != contents.cluster:
+        raise RefusedError(
+            f"this is the inventory of {loaded.cluster.name}, but the file is of the cluster {contents.cluster}",
+            where=str(inventory),
+            fix="name another file with --inventory",
+        )
+    state = ClusterState(state_home() / contents.cluster)
+    noted = _noted(state)
+    news = {name for name, revision in _revisions(contents).items() if revision.is_news_to(noted[name])}
+    # An inventory is not valid either while the secrets that it needs are damaged.
+    is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
+    yield from _edited(inventory, contents.inventory, "inventory", is_news=INVENTORY in news, is_damaged=is_damaged)
     folder = inventory.absolute().parent
     for name, file in contents.files.items():
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder):
-            yield from _newer(path, file, "file of the inventory")
-    yield from _state(contents)
+            yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
+    yield from _secrets(state, contents, may_replace=secrets.OTHER_AUTHORITY in accepted)
+    yield from _state(contents, has_newer_hosts=state.known_hosts.name in news)
 
 
-def apply(found: list[ImportedFile], cluster: str) -> None:
+def apply(files: Sequence[ImportedFile], contents: Contents) -> None:
     """Write the files. Each is whole at any time, so that an interrupted import can be run again. Raises OSError."""
-    state = ClusterState(state_home() / cluster)
-    with state_folder(state):
-        for change in found:
+    with state_folder(ClusterState(state_home() / contents.cluster)):
+        for change in files:
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             if change.keeps:
-                write_private(change.path.with_name(change.path.name + KEPT), change.path.read_bytes())
+                keep_copy(change.path, KEPT)
             write_private(change.path, change.file.content)
             os.utime(change.path, (change.file.modified, change.file.modified))
+    remember(contents)
+
+
+def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
+    """The inventory and its files where this machine has a later content than a backup."""
+    files = {inventory: contents.inventory}
+    files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
+    return [
+        path
+        for path, file in files.items()
+        if path not in written and path.is_file() and path.read_bytes() != file.content
+    ]
 
 
 def _is_kept(path: Path) -> bool:
-    """Leaves out locks, temporary files and folders with downloads, which are useless elsewhere."""
-    return path.is_file() and not path.name.startswith(".") and not path.name.endswith("lock")
+    """Leaves out locks, temporary files, copies and folders with downloads, which are useless elsewhere."""
+    return (
+        path.is_file()
+        and not path.name.startswith(".")
+        and not path.name.endswith("lock")
+        and ".before-" not in path.name
+    )
 
 
 def _file(path: Path) -> BackupFile:
     return BackupFile(path.read_bytes(), path.stat().st_mtime)
 
 
-def _newer(path: Path, file: BackupFile, what: str) -> Iterator[ImportedFile]:
+def _noted(state: ClusterState) -> dict[str, Revision]:
+    return defaultdict(Revision, revisions.parse(_content(state.revisions)))
+
+
+def _revisions(contents: Contents) -> dict[str, Revision]:
+    files = {INVENTORY: contents.inventory, **{f"./{name}": file for name, file in contents.files.items()}}
+    files |= {name: file for name, file in contents.state.items() if name == ClusterState(Path()).known_hosts.name}
+    notes = contents.state[REVISIONS].content if REVISIONS in contents.state else b""
+    return revisions.current(notes, {name: file.content for name, file in files.items()})
+
+
+def _edited(
+    path: Path, file: BackupFile, what: str, *, is_news: bool, is_damaged: bool = False
+) -> Iterator[ImportedFile]:
+    """A file that people edit."""
     if not path.exists():
         yield ImportedFile(path, file, f"{what}: new")
-    elif path.read_bytes() != file.content and path.stat().st_mtime < file.modified:
-        yield ImportedFile(
-            path, file, f"{what}: replaced by a newer one; the present one is kept as {path.name}{KEPT}", True
-        )
+    elif (present := path.read_bytes()) != file.content and (is_news or is_damaged or not present):
+        yield ImportedFile(path, file, _replaced(path, what, "replaced" if is_news else "damaged, and replaced"), True)
 
 
-def _state(contents: Contents) -> Iterator[ImportedFile]:
+def _replaced(path: Path, what: str, how: str) -> str:
+    return f"{what}: {how}; the present one is kept as {path.name}{KEPT}"
+
+
+def _is_damaged(state: ClusterState) -> bool:
+    try:
+        vault.read(state)
+    except MesosctlError:
+        return True
+    return False
+
+
+def _secrets(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
+    """The certificates and passwords, and the files that are derived from them."""
+    if state.secrets.name not in contents.state:
+        return
+    try:
+        theirs = vault.parse(contents.state[state.secrets.name].content)
+    except ValueError:
+        what = "the certificates and passwords in the file are damaged; nothing was changed"
+        raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
+    ours = None if _is_damaged(state) else vault.read(state)
+    merged = secrets.merged(ours, theirs, may_replace=may_replace) if ours else theirs
+    what = "certificates and passwords"
+    for path, text in vault.files(state, merged).items():
+        is_theirs = path == state.secrets and merged == theirs  # a later release may have written more fields
+        file = contents.state[path.name] if is_theirs else BackupFile(text.encode(), time.time())
+        if not path.exists():
+            yield ImportedFile(path, file, f"{what}: new")
+        elif path != state.secrets and path.read_bytes() != file.content:
+            yield ImportedFile(path, file, f"{what}: replaced")
+        elif path == state.secrets and merged != ours:
+            yield ImportedFile(path, file, _replaced(path, what, "replaced" if ours else "damaged, and replaced"), True)
+
+
+def _state(contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
     state = ClusterState(state_home() / contents.cluster)
     theirs = dict(contents.state)
     replaced = _lines(state.replaced_keys) | dict.fromkeys(_text(theirs, state.replaced_keys.name).splitlines())
@@ -153,13 +256,13 @@ def _state(contents: Contents) -> Iterator[ImportedFile]:
         family = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
         mine = key_of("\n".join(_lines(public)))
         usable = private.name in family and key_of(_text(family, public.name).strip()) not in revoked
-        if usable and (not private.exists() or mine in revoked):
+        is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
+        if usable and (not private.exists() or is_damaged or mine in revoked):
             for name, file in sorted(family.items()):
-                yield ImportedFile(state.folder / name, file, what)
+                yield ImportedFile(state.folder / name, file, what, is_damaged and name == private.name)
     for name, file in theirs.items():
         path = state.folder / name
-        if name in (state.secrets.name, state.authorities.name, state.password.name):
-            yield from _newer(path, file, "certificates and passwords")
+        if name in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
             continue
         if not path.exists():
             yield ImportedFile(path, file, _described(name, file.content.decode(errors="replace").splitlines()))
@@ -169,15 +272,13 @@ def _state(contents: Contents) -> Iterator[ImportedFile]:
         elif name == state.audit.name:
             lines = sorted(_lines(path) | dict.fromkeys(_text(theirs, name).splitlines()), key=_time)
         elif name == state.known_hosts.name:
-            lines = _known_hosts(path, file)
+            lines = _known_hosts(path, file, is_newer=has_newer_hosts)
         else:
             continue  # the record of an operation in progress on this machine
         present = list(_lines(path))
         if added := [line for line in lines if line not in present]:
-            merged = BackupFile(
-                "".join(f"{line}\n" for line in lines).encode(), max(file.modified, path.stat().st_mtime)
-            )
-            yield ImportedFile(path, merged, _described(name, added))
+            merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
+            yield ImportedFile(path, merged, _described(name, added), keeps=not set(present) <= set(lines))
 
 
 def _described(name: str, added: list[str]) -> str:
@@ -190,10 +291,10 @@ def _described(name: str, added: list[str]) -> str:
     return f"{number} {words[number != 1]}" if words else "note"
 
 
-def _known_hosts(path: Path, file: BackupFile) -> list[str]:
+def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:
     """The lines of both files. If both know a host, the newer file's lines count."""
     mine, theirs = list(_lines(path)), file.content.decode(errors="replace").splitlines()
-    newer, older = (theirs, mine) if path.stat().st_mtime < file.modified else (mine, theirs)
+    newer, older = (theirs, mine) if is_newer else (mine, theirs)
     known = {name for line in newer for name in _names(line)}
     return [*newer, *(line for line in older if line not in newer and known.isdisjoint(_names(line)))]
 
@@ -201,6 +302,12 @@ def _known_hosts(path: Path, file: BackupFile) -> list[str]:
 def _names(line: str) -> list[str]:
     fields = line.split()
     return fields[0].split(",") if fields and not line.startswith(("#", "@")) else []
+
+
+def _content(path: Path) -> bytes:
+    with suppress(FileNotFoundError):
+        return path.read_bytes()
+    return b""
 
 
 def _lines(path: Path) -> dict[str, None]:
