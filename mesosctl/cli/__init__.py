@@ -56,6 +56,7 @@ COMMANDS: dict[str, tuple[str, str]] = {
     "volume": ("volume:volume", "List persistent volumes, and restore or purge destroyed ones."),
     "backup": ("backup:backup", "Save the cluster's data, keys and inventory in one encrypted file."),
     "restore": ("backup:restore", "Put the apps and settings of a backup into a cluster."),
+    "recover": ("recover:recover", "Get a cluster back after a disaster."),
     "verify": ("verify:verify", "Run acceptance checks on the hosts and the cluster."),
     "ssh": ("ssh:ssh", "Log in to a host of the cluster."),
     "exec": ("exec_logs:exec_", "Run a command on the hosts."),

@@ -13,7 +13,9 @@ import pytest
 
 from mesosctl import __version__
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
+from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import VOLUMES, WEB, Workload
@@ -99,6 +101,17 @@ def test_bootstrap_upgrades_with_a_canary_and_can_be_finalized(cluster, workload
     cluster.mesosctl("plan")
 
 
+def test_an_inventory_of_another_cluster_with_the_same_name_is_refused(cluster):
+    ours = cluster.inventory.read_bytes()
+    cluster.edit(lambda document: document.update(hosts={"h1": document["hosts"]["h1"]}))
+    name = load_inventory(cluster.inventory, require_secrets=False).name
+    try:
+        refused = cluster.mesosctl("reset", "--data", "--yes-really", name, expect=ExitCode.REFUSED)
+    finally:
+        cluster.inventory.write_bytes(ours)
+    assert "[other-cluster]" in refused.stderr
+
+
 def test_secure_continues_after_an_interruption(cluster, workload):
     with workload.unharmed():
         command = [sys.executable, "-m", "mesosctl", "secure", "--yes"]
@@ -121,6 +134,19 @@ def test_rotation_replaces_the_authority(cluster, workload):
     assert before not in cluster.sh("h2", TRUSTED)
     cluster.mesosctl("plan")
     cluster.comes_to_break(set())
+
+
+def test_lost_secrets_are_recovered_from_the_hosts(cluster, workload):
+    before = cluster.sh("h3", TRUSTED)
+    state = ClusterState(load_inventory(cluster.inventory, require_secrets=False).state_dir)
+    with workload.unharmed():
+        for path in (state.secrets, state.authorities, state.password):
+            path.unlink()
+        refused = cluster.mesosctl("bootstrap", "--limit", "h3", "--yes", expect=ExitCode.REFUSED)
+        assert "mesosctl recover secrets" in refused.stderr
+        cluster.mesosctl("recover", "secrets", "--yes")
+    assert before not in cluster.sh("h3", TRUSTED)
+    cluster.mesosctl("plan")
 
 
 def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monkeypatch):

@@ -74,6 +74,7 @@ TOUR = """
 2 replace: h2 h3={third} --force --dry-run -i two.yaml
 0 state export: export --passphrase env:PASSPHRASE
 0 state import: export --passphrase env:PASSPHRASE --yes -i imported.yaml
+0 recover secrets: --dry-run
 0 backup: backup --passphrase env:PASSPHRASE
 2 restore: backup --passphrase env:PASSPHRASE --dry-run
 2 restart: marathon --dry-run

@@ -19,7 +19,17 @@ CALLS = {
 }
 """By kind of id: the classes and functions that take one as their first argument."""
 VARIABLES = {
-    "refusal": ("LOST_APPS", "LOST_SETTINGS", "FOREIGN_IDS"),
+    "refusal": (
+        "LOST_APPS",
+        "LOST_SETTINGS",
+        "FOREIGN_IDS",
+        "OTHER_CLUSTER",
+        "CLUSTER_NAME",
+        "CLUSTER_SECURED",
+        "CLUSTER_SECRETS",
+        "HOST_AUTHORITY",
+        "OTHER_AUTHORITY",
+    ),
     "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "NO_SPACE", "EXIT_STATUS"),
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }

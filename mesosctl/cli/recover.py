@@ -1,0 +1,19 @@
+"""`mesosctl recover`: one command for each disaster, each in a module of its own."""
+
+from __future__ import annotations
+
+import click
+
+from mesosctl.cli.recover_secrets import secrets
+
+
+@click.group(short_help="Get a cluster back after a disaster.")
+def recover() -> None:
+    """Get a cluster back after a disaster.
+
+    `mesosctl doctor` says which of these is needed. A backup comes back with `mesosctl restore`.
+    """
+
+
+for command in (secrets,):
+    recover.add_command(command)
