@@ -106,7 +106,7 @@ class Instance:
     @property
     def addresses(self) -> tuple[str, ...]:
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return tuple(f"[{host}]:{port}" if ":" in host else f"{host}:{port}" for port in self.ports)
+        return tuple(f"{host}:{port}" for port in self.ports)
 
 
 @dataclass(frozen=True, slots=True)
