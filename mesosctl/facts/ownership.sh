@@ -11,9 +11,9 @@ has_unit() {
 
 # holds_port SERVICE PORT: whether a process of the unit listens there. Linux tells a socket's inode from 5.14 on.
 holds_port() {
-	for _file in /sys/fs/cgroup/system.slice/"$1".service /sys/fs/cgroup/systemd/system.slice/"$1".service; do
-		[ -d "$_file" ] || continue
-		for _file in "$_file"/cgroup.procs "$_file"/*/cgroup.procs; do
+	for _group in /sys/fs/cgroup/system.slice/"$1".service /sys/fs/cgroup/systemd/system.slice/"$1".service; do
+		[ -d "$_group" ] || continue
+		for _file in "$_group"/cgroup.procs "$_group"/*/cgroup.procs; do
 			while read -r _pid; do
 				for _fd in /proc/"$_pid"/fd/? /proc/"$_pid"/fd/?? /proc/"$_pid"/fd/1??; do
 					[ ! -S "$_fd" ] || while read -r _key _value; do

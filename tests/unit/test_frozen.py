@@ -22,33 +22,33 @@ class SudoLogin(Login):
 
 
 def test_equality_uses_the_class_and_the_compared_fields():
-    assert Login("anna", cache=[1]) == Login("anna")
-    assert Login("anna") not in (Login("bob"), Login("anna", options={"a": 1}), SudoLogin("anna"), "anna")
-    assert SudoLogin("anna") != SudoLogin("anna", group="sudo")
+    assert Login("ops", cache=[1]) == Login("ops")
+    assert Login("ops") not in (Login("ci"), Login("ops", options={"a": 1}), SudoLogin("ops"), "ops")
+    assert SudoLogin("ops") != SudoLogin("ops", group="sudo")
 
 
 def test_the_hash_leaves_out_unhashable_fields():
-    assert len({Login("anna", options={"a": 1}), Login("anna", options={"a": 1}), Login("bob")}) == 2
+    assert len({Login("ops", options={"a": 1}), Login("ops", options={"a": 1}), Login("ci")}) == 2
 
 
 def test_repr_hides_what_it_is_told_to():
-    assert repr(SudoLogin("anna", "hush")) == "SudoLogin(user='anna', options={}, group='wheel')"
+    assert repr(SudoLogin("ops", "hush")) == "SudoLogin(user='ops', options={}, group='wheel')"
 
 
 def test_fields_are_replaced_not_assigned():
-    login = Login("anna")
+    login = Login("ops")
     with pytest.raises(FrozenInstanceError):
-        login.user = "bob"
-    assert replace(login, user="bob") == Login("bob")
+        login.user = "ci"
+    assert replace(login, user="ci") == Login("ci")
 
 
 def test_a_copy_is_equal_and_shares_no_default():
-    login = SudoLogin("anna", group="sudo")
+    login = SudoLogin("ops", group="sudo")
     assert deepcopy(login) == login
-    assert login.options is not Login("anna").options
+    assert login.options is not Login("ops").options
 
 
-@pytest.mark.parametrize("arguments", [(), ("anna", "hush", {}, [], "sudo")])
+@pytest.mark.parametrize("arguments", [(), ("ops", "hush", {}, [], "sudo")])
 def test_arguments_are_checked(arguments):
     with pytest.raises(TypeError, match=r"SudoLogin\.__init__"):
         SudoLogin(*arguments)

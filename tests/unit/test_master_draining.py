@@ -219,7 +219,7 @@ def is_offered(cluster: Cluster, stream: str = "a2") -> bool:
 
 
 @pytest.mark.parametrize("fails_over", [False, True])
-@pytest.mark.parametrize("days_away", [0, 0.01, 20])
+@pytest.mark.parametrize("days_away", [0, 0.01, pytest.param(20, marks=pytest.mark.slow)])
 def test_a_drain_holds_when_the_host_returns_as_a_new_agent(days_away: float, fails_over: bool) -> None:
     cluster = drained_cluster()
     if fails_over:
