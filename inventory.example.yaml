@@ -177,13 +177,15 @@ java:
 
 # The ZooKeeper ensemble: the hosts with the role zookeeper.
 zookeeper:
-  # Install from this Apache ZooKeeper release; without one from the OS package.
+  # Install from this Apache ZooKeeper release; without one from the OS package, or a pinned release.
   tarball: null
   # tarball:
   #   # Path (relative to this file) or http(s) address.
   #   location: release.tar.gz
   #   # Checksum of the tarball.
   #   sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
+  # Apache's archive or a mirror of it, for systems without a ZooKeeper package.
+  mirror: https://archive.apache.org/dist/zookeeper
   # Port for clients. (1-65535)
   client_port: 2181
   # Port on which followers reach the leader; the Mesos guide uses 2333. (1-65535)

@@ -182,6 +182,8 @@ class Chapters:
                 cluster = bundled.ensure(cluster, {self._host.name: facts})
             if write:
                 tarball.ensure(cluster)
+            if write and "zookeeper_package" in names:
+                tarball.ensure_pinned(cluster, {self._host.name: facts})
         return cluster
 
     def _with_next_tls_phase(self, cluster: Cluster, names: Sequence[str], facts: Facts) -> Cluster:

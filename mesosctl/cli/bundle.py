@@ -247,17 +247,14 @@ def _find_images(value: Any) -> Iterator[str]:
 
 
 def _plan(maker: BundleMaker) -> Iterator[str]:
-    from mesosctl.distribution import tarball
-
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         needed = maker.downloads[system.folder]
         size = sum(each.size for each in needed)
         yield f"  {system.name}: {plural(len(needed), 'package')} to download, {size / 1e6:.0f} MB"
         yield from _components(system)
-    for each in tarball.declared(maker.cluster):
-        if each.tarball.is_remote:
-            yield f"  tarball of {each.location}"
+    for each in maker.tarballs():
+        yield f"  {each.title}"
     for name in maker.images:
         yield f"  image {name}"
 

@@ -14,7 +14,7 @@ from mesosctl.report import Report, Status
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
-from mesosctl.tasks.zookeeper.package import HOME, PACKAGE
+from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, pinned
 from mesosctl.text import host_list, versions_text
 
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
@@ -52,9 +52,7 @@ def forward(cluster: Cluster, plan: Report, found: Mapping[str, HostStatus], pac
 
 def new_zookeeper(cluster: Cluster, plan: Report) -> dict[str, str]:
     """The version of ZooKeeper's tarball, by the hosts that do not have it yet."""
-    if not cluster.zookeeper.tarball:
-        return {}
-    file = cluster.zookeeper.tarball.location.rpartition("/")[2]
+    file = (cluster.zookeeper.tarball or pinned(cluster)).location.rpartition("/")[2]
     version = re.search(r"\d+(\.\d+)+", file)
     return dict.fromkeys(_pending(plan, f"archive {HOME}"), version[0] if version else file)
 

@@ -1,25 +1,30 @@
 """Release tarballs on the controller, ready to be sent to the hosts.
 
-One with an http(s) address is fetched into the cluster's state folder under its checksum; the controller's own proxy
-variables count. Nothing is used whose SHA-256 is not the one of the inventory.
+One with an http(s) address is fetched into the cluster's state folder under its checksum. Nothing is used
+whose SHA-256 is not the expected one.
 """
 
 from __future__ import annotations
 
 import hashlib
+import http.client
 import shutil
 import urllib.error
+import urllib.parse
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import fields
 from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
-from mesosctl.tasks.zookeeper.package import archive_file
+from mesosctl.tasks.proxy import no_proxy
+from mesosctl.tasks.proxy.url import with_login
+from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release
 
 TIMEOUT = 60
 """Seconds without an answer of the server."""
@@ -31,6 +36,11 @@ class DeclaredTarball(NamedTuple):
     tarball: Tarball
     location: str
     checksum: str
+    """Empty for the pinned release of ZooKeeper, whose checksum is not in the inventory."""
+
+    @property
+    def title(self) -> str:
+        return f"tarball of {self.location}" if self.checksum else f"release {PINNED_VERSION} of ZooKeeper"
 
 
 def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
@@ -46,6 +56,26 @@ def declared(cluster: Cluster) -> Iterator[DeclaredTarball]:
         yield DeclaredTarball(cluster.distribution.file, "distribution.tarball", "distribution.sha256")
 
 
+def pinned(cluster: Cluster, servers: Iterable[Facts]) -> list[DeclaredTarball]:
+    """The pinned release of ZooKeeper, if one of these servers needs it and does not have it yet."""
+    if not cluster.zookeeper.tarball:
+        for facts in servers:
+            if (tarball := release(cluster, facts)) and (HOME, tarball.sha256) not in facts.releases:
+                return [DeclaredTarball(tarball, "zookeeper.mirror", "")]
+    return []
+
+
+def pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[DeclaredTarball]:
+    """The same for the hosts of a run."""
+    return pinned(cluster, (facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts))
+
+
+def ensure_pinned(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    """Download and verify the pinned release if the hosts of a run need it. Raises MesosctlError."""
+    for each in pinned_for_hosts(cluster, facts):
+        ensure_one(cluster, each)
+
+
 def ensure(cluster: Cluster) -> None:
     """Download the inventory's tarballs if necessary, and verify them. Raises MesosctlError."""
     for each in declared(cluster):
@@ -57,33 +87,62 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
     tarball = wanted.tarball
     path = archive_file(cluster, tarball)
     if not path.exists() and tarball.is_remote:
-        _fetch(tarball, path, wanted.location)
+        _fetch(cluster, wanted, path)
     try:
         with path.open("rb") as file:
             digest = hashlib.file_digest(file, "sha256").hexdigest()
     except OSError as error:
         fix = f"correct {wanted.location}"
         raise MesosctlError(f"cannot be read: {error.strerror}", where=str(path), fix=fix) from None
-    if digest != tarball.sha256:
+    if digest == tarball.sha256:
+        return path
+    if tarball.is_remote:
+        path.unlink()  # or the next run would not download it again
+    if not wanted.checksum:
         raise MesosctlError(
-            f"its SHA-256 is {digest}, the inventory says {tarball.sha256}",
-            where=str(path),
-            fix=f"download the right file, or correct {wanted.checksum} after comparing it with the publisher's",
-        )
-    return path
-
-
-def _fetch(tarball: Tarball, path: Path, key: str) -> None:
-    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    partial = path.with_suffix(".partial")
-    try:
-        with urllib.request.urlopen(tarball.location, timeout=TIMEOUT) as answer, partial.open("wb") as file:
-            shutil.copyfileobj(answer, file)
-    except (OSError, ValueError) as error:
-        reason = error.reason if isinstance(error, urllib.error.URLError) else error
-        raise MesosctlError(
-            f"cannot be downloaded: {reason}",
+            f"its SHA-256 is {digest}, but that of ZooKeeper {PINNED_VERSION} is {tarball.sha256}",
             where=tarball.location,
-            fix=f"download it by hand and set its path in {key}",
-        ) from None
-    partial.replace(path)
+            fix="set zookeeper.mirror to a server that has Apache's original file, or set zookeeper.tarball",
+        )
+    raise MesosctlError(
+        f"its SHA-256 is {digest}, the inventory says {tarball.sha256}",
+        where=tarball.location,
+        fix=f"download the right file, or correct {wanted.checksum} after comparing it with the publisher's",
+    )
+
+
+def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
+    path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+    partial, address, reasons = path.with_suffix(".partial"), wanted.tarball.location, []
+    for route, proxies in _routes(cluster, wanted):
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxies))
+        try:
+            with opener.open(address, timeout=TIMEOUT) as answer, partial.open("wb") as file:
+                shutil.copyfileobj(answer, file)
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            reasons.append(f"{error.reason if isinstance(error, urllib.error.URLError) else error}{route}")
+        else:
+            partial.replace(path)
+            return
+    fix = f"download it by hand and set its path in {wanted.location}"
+    if not wanted.checksum:
+        fix = (
+            "set zookeeper.mirror to a mirror that this machine can reach; or download it by hand, and set "
+            f"zookeeper.tarball to {{location: PATH, sha256: {wanted.tarball.sha256}}}"
+        )
+    raise MesosctlError(f"cannot be downloaded: {'; '.join(reasons)}", where=address, fix=fix)
+
+
+def _routes(cluster: Cluster, wanted: DeclaredTarball) -> list[tuple[str, dict[str, str]]]:
+    """The ways to try, each with its words for a message and its proxies by scheme.
+
+    The control machine may be outside the hosts' network, so the inventory's proxy is never the only way. It comes
+    first for the pinned release, unless this machine has a proxy of its own.
+    """
+    address, proxy, own = urllib.parse.urlsplit(wanted.tarball.location), cluster.proxy, urllib.request.getproxies()
+    proxies = {scheme: with_login(proxy, url) for scheme, url in (("http", proxy.http), ("https", proxy.https)) if url}
+    routes = [("", own)]
+    if address.scheme in proxies and not no_proxy.covers(cluster, address.hostname or ""):
+        is_first = not wanted.checksum and address.scheme not in own
+        routes.insert(0 if is_first else 1, (" (through the inventory's proxy)", proxies))
+    return routes

@@ -156,8 +156,9 @@ ZOOKEEPER = Section(
     Key(
         "tarball",
         TARBALL,
-        "Install from this Apache ZooKeeper release; without one from the OS package.",
+        "Install from this Apache ZooKeeper release; without one from the OS package, or a pinned release.",
     ),
+    Key("mirror", form.HTTP_URL, "Apache's archive or a mirror of it, for systems without a ZooKeeper package."),
     Key("client_port", form.PORT, "Port for clients."),
     Key("peer_port", form.PORT, "Port on which followers reach the leader; the Mesos guide uses 2333.", common=True),
     Key("election_port", form.PORT, "Port of the leader election; the Mesos guide uses 3222.", common=True),

@@ -240,7 +240,9 @@ class TlsPhase(IntEnum):
 @frozen(kw_only=True)
 class Zookeeper:
     tarball: Tarball | None = None
-    """Install from this Apache ZooKeeper release; None: from the OS package."""
+    """Install from this Apache ZooKeeper release; None: from the OS package, or the pinned release if there is none."""
+    mirror: str = "https://archive.apache.org/dist/zookeeper"
+    """Where the pinned release comes from. Apache's other servers drop a release when the next one appears."""
     client_port: int = 2181
     peer_port: int = 2888
     """Followers connect to the leader here. The guide writes 2333."""

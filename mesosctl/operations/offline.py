@@ -96,12 +96,15 @@ class BundleSource:
 
     def provide_tarballs(self, cluster: Cluster) -> None:
         """Bring the inventory's tarballs to the controller. Raises RefusedError if the bundle lacks one."""
-        for each in tarball.declared(cluster):
+        self._provide(cluster, tarball.declared(cluster))
+
+    def _provide(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
+        for each in tarballs:
             path, name = archive_file(cluster, each.tarball), f"tarballs/{each.tarball.sha256}"
             if path.exists() or not each.tarball.is_remote:
                 continue
             if name not in self.bundle.manifest.files:
-                raise self._unfit([f"it lacks the tarball of {each.location}"])
+                raise self._unfit([f"it lacks the {each.title}"])
             self._verify([name])
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             partial_file = path.with_suffix(".partial")
@@ -119,6 +122,8 @@ class BundleSource:
                 for problem in problems:
                     hosts.setdefault(problem, []).append(host)
             raise self._unfit([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
+        if any("zookeeper_package" in step.stage.tasks for step in steps):
+            self._provide(run.cluster, tarball.pinned_for_hosts(run.cluster, run.facts))
 
     def survey(self, run: Run, steps: Sequence[Step]) -> None:
         """Find out what the run's hosts need for these steps, and which hosts the bundle does not fit.

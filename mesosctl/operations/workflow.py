@@ -94,6 +94,8 @@ def execute(
     seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
     if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
         refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts))
+    if mode.write and any("zookeeper_package" in step.stage.tasks for step in steps):
+        tarball.ensure_pinned(run.cluster, run.facts)
     _keep_secrets(run, steps, store=mode.write, accepted=accepted)
     cluster = _with_generated(run, steps, others, seen, store=mode.write, make_keys=guarded)
     cluster = _with_present_tls(run, cluster, steps, seen)

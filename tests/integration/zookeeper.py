@@ -8,6 +8,7 @@ import subprocess
 import time
 from pathlib import Path
 
+from mesosctl.facts import assumed
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.zookeeper import tls
@@ -44,7 +45,7 @@ class ZooKeeper:
             "4lw.commands.whitelist=srvr\nmaxClientCnxns=0\n" + (self._install_tls(cluster) if cluster else "")
         )
         with (self._folder / "zookeeper.log").open("ab") as log:
-            classes = class_path(cluster) if cluster else _CLASSES
+            classes = class_path(cluster, assumed("debian")) if cluster else _CLASSES
             command = ["java", "-Xmx256m", "-cp", classes, _SERVER, str(configuration)]
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
         end = time.monotonic() + _WAIT_SECONDS

@@ -128,7 +128,6 @@ class TestRequirements:
     @pytest.mark.parametrize(
         ("changes", "system", "why"),
         [
-            ({}, ROCKY, "zookeeper.tarball"),
             ({"docker": DockerSettings(source="os"), "hosts": cluster().hosts[1:]}, ROCKY, "docker.source"),
             ({"distribution": MesosPackages(("mesos",), "https://mirror.example x main")}, SYSTEM, "gpg_key"),
         ],

@@ -41,7 +41,7 @@ def test_what_cannot_be_installed() -> None:
     hosts = [server(1), Host(name="a", address="10.0.0.9", roles=AGENT)]
     wanted = replace(cluster(hosts), docker=DockerSettings(source="os"))
     ids = [refusal.id for refusal in safety_checks.refusals(wanted, {"z1": redhat, "a": redhat})]
-    assert ids == ["zookeeper-package", "docker-package"]
+    assert ids == ["docker-package"]
     fine = replace(cluster(hosts), zookeeper=Zookeeper(tarball=Tarball("x.tar.gz", "0" * 64)))
     assert safety_checks.refusals(fine, {"z1": redhat, "a": redhat}) == []
 

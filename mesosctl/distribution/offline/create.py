@@ -27,7 +27,7 @@ from mesosctl.distribution.offline.contents import (
 from mesosctl.distribution.offline.dnf import DnfRoot
 from mesosctl.distribution.offline.root import ARCHITECTURES, Download, PackageRoot
 from mesosctl.errors import UsageError
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
@@ -63,6 +63,13 @@ class BundleMaker:
             needed = [root.needed(names) for names in root.installations()]
             self.downloads[system.folder] = set().union(*needed)
 
+    def tarballs(self) -> list[tarball.DeclaredTarball]:
+        """The tarballs that hosts with these systems are installed from, except files on the control machine."""
+        needed = list(tarball.declared(self.cluster))
+        if self.cluster.with_role(Role.ZOOKEEPER):
+            needed += tarball.pinned(self.cluster, map(requirements.fresh, self.systems))
+        return [each for each in needed if each.tarball.is_remote]
+
     def fetch(self, tell: Tell) -> tuple[BundleManifest, dict[str, Path]]:
         """Fetch everything: the manifest, and the files by their paths in the bundle. Raises MesosctlError."""
         files: dict[str, Path] = {}
@@ -73,10 +80,9 @@ class BundleMaker:
             for names in root.installations():
                 root.fetch(names, arrived)
             files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
-        for each in tarball.declared(self.cluster):
-            if each.tarball.is_remote:
-                tell(each.location.rpartition(".")[0], 0, 0)
-                files[f"tarballs/{each.tarball.sha256}"] = tarball.ensure_one(self.cluster, each)
+        for each in self.tarballs():
+            tell(each.location.rpartition(".")[0], 0, 0)
+            files[f"tarballs/{each.tarball.sha256}"] = tarball.ensure_one(self.cluster, each)
         runtimes = []
         for platform in self._platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)

@@ -25,6 +25,7 @@ RELEASES = {
     "debian:13": ("trixie", "glibc 2.41"),
     "ubuntu:22.04": ("jammy", "glibc 2.35"),
     "ubuntu:24.04": ("noble", "glibc 2.39"),
+    "ubuntu:26.04": ("resolute", "glibc 2.43"),
     **dict.fromkeys(RHEL, ("", "glibc 2.34")),
 }
 """Codename and C library of the systems that can be named without asking a host."""
@@ -86,14 +87,9 @@ def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
                 f"there are no bundles for {system.os}, only for Debian, Ubuntu, and RHEL 9 and its rebuilds with dnf",
                 fix="give these hosts a mirror of their repositories",
             )
-    if all(system.manager == "dnf" for system in systems):  # in a mixed fleet, Debian's hosts may have these roles
-        if cluster.with_role(Role.ZOOKEEPER) and not cluster.zookeeper.tarball:
-            raise RefusedError(
-                f"no ZooKeeper package exists for {systems[0].os}",
-                fix="name a release in the inventory: zookeeper.tarball with location and sha256",
-            )
-        if cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
-            raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
+    only_dnf = all(system.manager == "dnf" for system in systems)  # in a mixed fleet, the agents may run Debian
+    if only_dnf and cluster.with_role(Role.AGENT) and cluster.docker.source == "os":
+        raise RefusedError(f"no Docker package exists for {systems[0].os}", fix="set docker.source to docker")
     mesos = cluster.distribution
     if isinstance(mesos, MesosPackages) and mesos.repository and not mesos.gpg_key:
         raise RefusedError(

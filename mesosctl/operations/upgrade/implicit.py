@@ -22,6 +22,7 @@ from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import HOME as ZOOKEEPER
+from mesosctl.tasks.zookeeper.package import release as zookeeper_release
 
 RELEASES = {CURRENT: f"link {CURRENT}", MARATHON_RELEASE: f"link {MARATHON_RELEASE}", ZOOKEEPER: f"archive {ZOOKEEPER}"}
 """The places of the releases that services run from, each with the resource that replaces it."""
@@ -52,7 +53,7 @@ def is_possible(context: Context) -> bool:
         return False  # the run reports this, after the safety checks, which may explain it
     declared = {bundle.sha256 for bundle in cluster.bundles.values()}
     declared |= {cluster.distribution.sha256} if isinstance(cluster.distribution, MesosTarball) else set()
-    declared |= {cluster.zookeeper.tarball.sha256} if cluster.zookeeper.tarball else set()
+    declared |= {tarball.sha256 for each in facts.values() if (tarball := zookeeper_release(cluster, each))}
     return not installed <= declared
 
 

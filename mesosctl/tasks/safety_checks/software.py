@@ -9,6 +9,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
 
@@ -19,12 +20,14 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         its = facts.get(host.name)
         if not its:
             continue
-        if host.has(Role.ZOOKEEPER) and its.package_manager != "apt" and not cluster.zookeeper.tarball:
+        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, its):
             yield Refusal(
                 "zookeeper-package",
                 host.name,
-                f"no ZooKeeper package exists for {its.os_id or 'this system'}",
-                "name a release in the inventory: zookeeper.tarball with location and sha256",
+                f"no ZooKeeper package exists for {its.os_id or 'this system'}, and release {package.PINNED_VERSION} "
+                "would replace the server that was set up here",
+                "set zookeeper.tarball to the release that it runs, with location and sha256",
+                may_be_accepted=True,
             )
         if runs_bundled(cluster, host, its) and not python_of(its):
             yield Refusal(
@@ -41,6 +44,13 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
                 f"the proxy cannot be merged into {path}: {reason}",
                 "repair or remove that file, or set proxy.tools.maven to false",
             )
+
+
+def _pinned_replaces_server(cluster: Cluster, facts: Facts) -> bool:
+    """Whether a server that mesosctl did not install would get a version that nobody has chosen."""
+    is_pinned = not cluster.zookeeper.tarball and package.release(cluster, facts) is not None
+    is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
+    return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
 
 
 def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:

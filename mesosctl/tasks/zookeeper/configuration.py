@@ -68,7 +68,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         zookeeper.user,
         zookeeper.heap,
         zookeeper.log_dir,
-        class_path(cluster),
+        class_path(cluster, facts),
         LAUNCHER,
         cluster.limits.nofile,
         tuple(dict.fromkeys(folders)),

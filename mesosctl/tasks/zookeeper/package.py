@@ -1,7 +1,7 @@
 """The guide's chapter "Zookeeper", first half: the software, from the OS package or from a release tarball.
 
 Debian's `libzookeeper-java` is the server without the scripts, users and alternatives of the package `zookeeper`,
-which would bring a desktop Java. The RHEL family has no package: a tarball is required there (see safety_checks).
+which would bring a desktop Java. The RHEL family has no package: it gets a pinned release of Apache's.
 """
 
 from __future__ import annotations
@@ -20,18 +20,28 @@ TITLE = "ZooKeeper software"
 HOME = "/opt/zookeeper"
 PACKAGE = "libzookeeper-java"
 TLS_JARS = ("netty-codec", "netty-resolver", "netty-transport-native-unix-common")
+PINNED_VERSION = "3.9.7"
+PINNED_SHA256 = "d87db41fc53cf06966497489be6ee604b9bbd5f53871183a252371db75f7617c"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.ZOOKEEPER):
         return []
-    tarball = cluster.zookeeper.tarball
-    if tarball:
+    if tarball := release(cluster, facts):
         source = archive_file(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",))]
-    if facts.package_manager == "apt":
-        return [Packages(names=(PACKAGE,), manager="apt", proxy=environment(cluster), notify=("zookeeper",))]
-    return []
+    return [Packages(names=(PACKAGE,), manager="apt", proxy=environment(cluster), notify=("zookeeper",))]
+
+
+def release(cluster: Cluster, facts: Facts) -> Tarball | None:
+    """The tarball that a server is installed from; None if it comes from the OS package."""
+    return cluster.zookeeper.tarball or (None if facts.package_manager == "apt" else pinned(cluster))
+
+
+def pinned(cluster: Cluster) -> Tarball:
+    """The release for systems without a package, unless the inventory has its own."""
+    path = f"zookeeper-{PINNED_VERSION}/apache-zookeeper-{PINNED_VERSION}-bin.tar.gz"
+    return Tarball(f"{cluster.zookeeper.mirror}/{path}", PINNED_SHA256)
 
 
 def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
@@ -42,13 +52,13 @@ def archive_file(cluster: Cluster, tarball: Tarball) -> Path:
     return Path(tarball.location)
 
 
-def class_path(cluster: Cluster) -> str:
+def class_path(cluster: Cluster, facts: Facts) -> str:
     """Java's class path: the configuration (for logging), then the server.
 
     Debian's jar names its own dependencies, but no logging back end: Debian 12 has log4j's, later releases have
     logback's. Nor does it name all parts of Netty that TLS needs.
     """
-    if cluster.zookeeper.tarball:
+    if release(cluster, facts):
         return f"/etc/zookeeper/conf:{HOME}/lib/*:{HOME}/*"
     jars = ["zookeeper", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
     if tls.phase_of(cluster) is not TlsPhase.OFF:
