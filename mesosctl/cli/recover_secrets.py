@@ -20,7 +20,6 @@ from mesosctl.cli.status_table import login_lines
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.recover_secrets import KEPT, RecoverSecrets, RecoveryPlan
-from mesosctl.tasks.safety_checks.authority import CLUSTER_SECRETS
 from mesosctl.text import host_list, plural
 
 
@@ -58,7 +57,7 @@ def secrets(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...]
         session.say("The certificate authority, all certificates and all passwords will be replaced.")
         session.say("Services will restart one at a time, up to three times. Tasks will keep running.")
 
-    done = session.perform(RecoverSecrets(), yes=yes, dry_run=dry_run, accepted={*accepted, CLUSTER_SECRETS}, show=show)
+    done = session.perform(RecoverSecrets(), yes=yes, dry_run=dry_run, accepted=accepted, show=show)
     if not done.outcome:
         return ExitCode.CHANGES_PENDING if done.plan.pending else ExitCode.OK
     for line in ("", *login_lines(session.cluster)):

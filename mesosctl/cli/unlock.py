@@ -9,7 +9,14 @@ from pathlib import Path
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, run_options_without, yes_option
+from mesosctl.cli.common import (
+    RunOptions,
+    accept_option,
+    dry_run_option,
+    inventory_option,
+    run_options_without,
+    yes_option,
+)
 from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import by_run, locks_text
 from mesosctl.errors import ExitCode
@@ -22,8 +29,9 @@ from mesosctl.text import host_list
 @inventory_option
 @dry_run_option
 @yes_option
+@accept_option
 @run_options_without("step_timeout", "verbose")
-def unlock(inventory: Path, dry_run: bool, yes: bool, options: RunOptions) -> ExitCode:
+def unlock(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions) -> ExitCode:
     """Release the locks that a killed run has left on the hosts.
 
     Shows who holds which hosts since when, and asks. Refuses while that run is alive on this machine, or one of its
@@ -31,7 +39,7 @@ def unlock(inventory: Path, dry_run: bool, yes: bool, options: RunOptions) -> Ex
     """
     session = Session(inventory, options)
     outcome.note(cluster=session.cluster.name, locks=[], released=[], failures={})
-    done = session.perform(Unlock(), yes=yes, dry_run=dry_run, show=_show)
+    done = session.perform(Unlock(), yes=yes, dry_run=dry_run, accepted=accepted, show=_show)
     failures = done.report.failures if done.report else {}
     outcome.note(failures={name: asdict(failure) for name, failure in failures.items()})
     if done.outcome and done.outcome.released:

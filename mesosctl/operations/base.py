@@ -56,7 +56,10 @@ class Operation(ABC, Generic[P, R]):
     may_shrink = False
     """Whether it applies an inventory from which all hosts but a single server may have been deleted."""
     works_without_secrets = False
-    """Whether the operator may accept that this machine lacks the current secrets of a secured cluster."""
+    """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. Its
+    command must have `--accept`."""
+    accepts: Sequence[str] = ()
+    """The ids of refusals that do not concern it."""
 
     def hosts(self, context: Context) -> Sequence[Host]:
         """The hosts that are locked before the plan is made."""

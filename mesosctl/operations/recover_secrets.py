@@ -55,6 +55,7 @@ class RecoveryPlan(Plan):
 class RecoverSecrets(Operation[RecoveryPlan, Outcome]):
     action = "recover secrets"
     works_without_secrets = True
+    accepts = (authority.CLUSTER_SECRETS,)
 
     def preconditions(self) -> Sequence[Precondition]:
         return [all_hosts_selected("secrets are recovered from all hosts at once")]

@@ -14,6 +14,7 @@ from mesosctl.model import Host
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.report import HostFailure, HostReport, Report
+from mesosctl.tasks.safety_checks import authority
 
 QUESTION = "If that run is still going on, it will stop at its next step. Release the locks?"
 
@@ -33,6 +34,9 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     """The reports of its plan and outcome have the hosts that could not be asked or released."""
 
     action = "unlock"
+    works_without_secrets = True
+    # The machine that left the locks may have been the only one with the current secrets and inventory.
+    accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return ()

@@ -80,6 +80,11 @@ def test_only_reset_may_do_without_the_secrets(run):
     assert not state().secrets.exists()
 
 
+def test_the_locks_of_a_lost_machine_can_be_released_without_its_secrets(run):
+    lose_state()
+    run("unlock -y")
+
+
 def test_no_secrets_are_stored_while_no_host_can_say_whether_there_are_any(run, hosts):  # noqa: F811
     lose_state()
     run("render out")
