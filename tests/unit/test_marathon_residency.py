@@ -332,6 +332,15 @@ def test_another_leader_goes_on_with_what_is_reserved() -> None:
     assert sum(map(len, other.reserved.values())) == 2
 
 
+def test_the_end_of_an_unknown_task_brings_offers_for_its_volumes() -> None:
+    site = Site()
+    site.offer("a1")
+    before = site.effects.revives
+    site.status("db.instance-1._app.1", TaskState.TASK_KILLED)
+    site.clock.advance(5)
+    assert site.effects.revives == before + 1
+
+
 def test_what_nobody_knows_is_given_back_and_what_is_of_others_is_left() -> None:
     site = deployed()
     forgetful = Site(start=site.clock.now() + 60)

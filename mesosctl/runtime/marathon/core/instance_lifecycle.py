@@ -304,6 +304,7 @@ class InstanceLifecycle:
         if condition.terminal:
             app_id, instance_id = origin(task_id)
             self._publish(events.unknown_instance_terminated(instance_id, app_id, condition))
+            self._launcher.look_for_unknown_reservation()
         elif status.state not in (TaskState.TASK_UNREACHABLE, TaskState.TASK_LOST, TaskState.TASK_KILLING):
             self._effects.kill(task_id, status.agent_id.value if status.agent_id else None, None)
 

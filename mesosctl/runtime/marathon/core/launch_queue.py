@@ -47,6 +47,7 @@ from mesosctl.runtime.protocol.tasks import TaskGroupInfo
 
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
+_EXECUTOR_EXIT_SECONDS = 10.0
 _USED_REFUSE_SECONDS = 0.0
 """The filter for the rest of an accepted offer: the next instance may fit."""
 _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
@@ -111,6 +112,13 @@ class Launcher:
     def look_for_reservation(self) -> None:
         """An instance is stranded: its host may return as a new agent, which only an offer would show."""
         self._want_offers()
+
+    def look_for_unknown_reservation(self) -> None:
+        """A task without an instance has ended, as after a restore. Its volumes are released now, and not whenever
+        offers are next wanted. A pod's executor holds them a little longer than its tasks, hence the second revive."""
+        if self._options.principal:
+            self._want_offers()
+            self._clock.after(_EXECUTOR_EXIT_SECONDS, self._want_offers)
 
     def stranded_on(self, offers: Sequence[Offer]) -> list[Instance]:
         """The unreachable instances whose reservations these offers hold, and whose tasks have therefore ended."""
