@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -10,7 +11,8 @@ if TYPE_CHECKING:
     from mesosctl.apps.client import MarathonClient
     from mesosctl.apps.master import Master
     from mesosctl.apps.trash import Trash
-    from mesosctl.model import Cluster
+    from mesosctl.apps.volumes import AgentReport, Connect
+    from mesosctl.model import Cluster, Host
     from mesosctl.transport.http import HttpServer, Login
     from mesosctl.transport.ssh import Forwarder
 
@@ -67,19 +69,30 @@ class ClusterApis:
 
     def trash(self) -> Trash:
         """The agents of the inventory's cluster, for their volumes."""
-        from mesosctl.apps import endpoints
         from mesosctl.apps.trash import Trash
-        from mesosctl.model import Role
 
         assert self.cluster
-        login = endpoints.login(self.cluster, Role.AGENT)
-        _ = self._forwarder  # created now, because several threads will connect
-        return Trash(self.cluster, lambda url: self._server(url, login))
+        return Trash(self.cluster, self._to_agents(self.cluster))
+
+    def agent_reports(self, hosts: Sequence[Host]) -> list[AgentReport]:
+        """The tasks and volumes of these hosts' agents."""
+        from mesosctl.apps.volumes import ask_agents
+
+        assert self.cluster
+        return ask_agents(self.cluster, self._to_agents(self.cluster), hosts)
 
     def close(self) -> None:
         """End the connections over SSH."""
         if forwarder := self.__dict__.get("_forwarder"):
             forwarder.close()
+
+    def _to_agents(self, cluster: Cluster) -> Connect:
+        from mesosctl.apps import endpoints
+        from mesosctl.model import Role
+
+        login = endpoints.login(cluster, Role.AGENT)
+        _ = self._forwarder  # created now, because several threads will connect
+        return lambda url: self._server(url, login)
 
     def _server(self, url: str, login: Login | None) -> HttpServer:
         from mesosctl.apps import endpoints

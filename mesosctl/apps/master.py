@@ -111,6 +111,11 @@ class Master:
             self._call("MARK_AGENT_GONE", agent)
         return bool(found)
 
+    def tear_down(self, framework_id: str) -> None:
+        """End a framework and all its tasks. Its reservations and volumes stay."""
+        call = {"type": "TEARDOWN", "teardown": {"framework_id": {"value": framework_id}}}
+        _accepted(self._ask("POST", "/api/v1", call), "TEARDOWN")
+
     def _call(self, kind: str, agent: Agent) -> None:
         _accepted(self._ask("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}), kind)
 

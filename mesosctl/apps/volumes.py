@@ -15,6 +15,7 @@ from typing import Any
 
 from mesosctl.apps import endpoints
 from mesosctl.errors import MesosctlError
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.transport.http import HttpServer
 
@@ -47,6 +48,8 @@ class Volume:
     role: str
     megabytes: float
     """The space that is reserved for it."""
+    framework_id: str = ""
+    """Of the Marathon that has reserved it; "" if that is unknown."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,6 +122,20 @@ def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
     return AgentReport(host, tuple(sorted(volumes, key=lambda each: each.id)), tuple(_tasks(host, state)))
 
 
+def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
+    """What the files of an agent show while it is stopped. Volumes on other disks than its work_dir's are missing."""
+    paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
+    volumes = (
+        Volume(host, app_of_volume(path.name), path.name, str(path), "", path.parent.name.replace(" ", "/"), 0.0)
+        for path in paths
+    )
+    tasks = (
+        Task(host, _app(_MARATHON_TASK.fullmatch(task)), task, facts.frameworks.get(owner, owner), owner)
+        for task, owner in facts.owners.items()
+    )
+    return AgentReport(host, tuple(volumes), tuple(tasks))
+
+
 def app_of_volume(persistence_id: str) -> str:
     """The app or pod in a persistence id of Marathon, `shop_db#data#UUID`; "" for any other id."""
     return _app(_MARATHON_VOLUME.fullmatch(persistence_id))
@@ -149,7 +166,14 @@ def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
         container_path=(disk.get("volume") or {}).get("container_path", ""),
         role=role,
         megabytes=(resource.get("scalar") or {}).get("value", 0.0),
+        framework_id=_reserved_by(resource),
     )
+
+
+def _reserved_by(resource: Json) -> str:
+    reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
+    labels = (reservation.get("labels") or {}).get("labels") or ()
+    return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")
 
 
 def _tasks(host: str, state: Json) -> Iterator[Task]:

@@ -17,6 +17,7 @@ from mesosctl.cli.common import (
     inventory_only_option,
     run_options_without,
 )
+from mesosctl.cli.losses import loss_lines, note_losses
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.tasks.refusal import some
 from mesosctl.text import plural
@@ -25,7 +26,7 @@ if TYPE_CHECKING:
     from mesosctl.operations.backup.contents import Data
     from mesosctl.operations.restore import RestorePlan
 
-LOSSES = ("lost-apps", "lost-settings")
+LOSSES = ("lost-apps", "lost-settings", "lost-volumes")
 """The ids that `restore --accept` takes."""
 
 
@@ -46,8 +47,10 @@ def backup(
     """
     from mesosctl.apps.endpoints import require_secrets
     from mesosctl.cli.session import Session
+    from mesosctl.inspection.disasters import lost_data
     from mesosctl.inventory.load import read
     from mesosctl.operations.backup import controller, trees, znodes
+    from mesosctl.operations.refusals import refuse
 
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
     check_target(file)  # before the hosts are asked
@@ -56,6 +59,11 @@ def backup(
         data = trees.read(zookeeper, session.cluster)
     if trees.interrupted(data) is not None:
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
+    if not trees.apps(data):  # a nightly run must not replace the last good backup by an empty one
+        with session.run("backup") as run:
+            run.gather()
+        if loss := lost_data(session.cluster, run.facts):
+            refuse([loss.refusal()])
     loaded = read(inventory)
     try:
         found = controller.collect(inventory, loaded, session.cluster, data)
@@ -73,7 +81,7 @@ def backup(
     "--accept",
     type=click.Choice(LOSSES),
     multiple=True,
-    help="Replace apps, or settings of the masters, that the backup does not have.",
+    help="Replace apps or settings of the masters, or release volumes, that the backup does not have.",
 )
 @file_options
 @run_options_without("limit", "output")
@@ -88,9 +96,10 @@ def restore(
 ) -> ExitCode:
     """Put the apps and settings of the backup FILE into a cluster, and wait until the apps run.
 
-    The cluster may be a new one with other hosts; ZooKeeper must run. Marathon, masters and agents are restarted. Tasks
-    of the backup that still run are kept, all others are started again. Refused if the cluster has apps or settings
-    that would be lost. If it is interrupted, run it again.
+    The cluster may be a new one with other hosts, or one whose ZooKeeper has lost its data. Marathon, masters and
+    agents are restarted. Tasks of the backup that still run are kept, the others are started again. Newer tasks end,
+    and newer volumes are released. Refused if apps, settings or volumes would be lost. If it is interrupted, run it
+    again.
 
     Keys and the inventory come back with `mesosctl state import FILE`.
     """
@@ -128,6 +137,7 @@ def restore(
 
 def _note(plan: RestorePlan) -> None:
     lost = {"apps": list(plan.lost.apps), "settings": list(plan.lost.settings)}
+    note_losses(plan.losses)
     outcome.note(resumed=plan.resumed, lost=lost, empty_volumes=list(plan.empty_volumes))
 
 
@@ -154,7 +164,10 @@ def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     if plan.lost:
         yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
     yield f"{trees.tasks(data).total()} tasks ran; those that still run on agents of this cluster will be kept"
+    yield from loss_lines(plan.losses)
     if plan.empty_volumes:
         empty = some(plan.empty_volumes, "in all")
-        yield click.style(f"{empty}: will start with an empty volume, as its agent is not here", fg="yellow")
-    yield "Marathon, masters and agents will restart; tasks will keep running"
+        yield click.style(f"{empty}: will start with an empty volume, as no agent has its own", fg="yellow")
+    if plan.starts_zookeeper:
+        yield "ZooKeeper will be started first"
+    yield "Marathon, masters and agents will restart"

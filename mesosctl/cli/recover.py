@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import click
 
+from mesosctl.cli.recover_quorum import quorum
 from mesosctl.cli.recover_secrets import secrets
+from mesosctl.cli.recover_without_backup import without_backup
 
 
 @click.group(short_help="Get a cluster back after a disaster.")
@@ -15,5 +17,5 @@ def recover() -> None:
     """
 
 
-for command in (secrets,):
+for command in (quorum, secrets, without_backup):
     recover.add_command(command)

@@ -23,6 +23,7 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.logs import service_named
 from mesosctl.operations import services
 from mesosctl.operations.base import StepsOperation
+from mesosctl.operations.preconditions import no_disaster
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.text import host_list
 
@@ -40,14 +41,14 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     service does not become ready, and shows the end of its log.
     """
     session = Session(inventory, options)
-    code = session.apply(
-        StepsOperation(action="start-cluster", steps=services.start_steps()), yes=True, dry_run=dry_run
-    )
+    requires = [no_disaster] if session.context.is_whole else []
+    operation = StepsOperation(action="start-cluster", steps=services.start_steps(), requires=requires)
+    code = session.apply(operation, yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
     found = status_table.ask(session)
     patience = time.monotonic() + READY_TIMEOUT
-    while found.trouble and time.monotonic() < patience:
+    while found.trouble and not found.disasters and time.monotonic() < patience:
         time.sleep(1)  # a new leader of Marathon subscribes a moment later
         found = status_table.ask(session)
     if not options.for_programs:

@@ -12,7 +12,7 @@ from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.cli.summary import duration
 from mesosctl.inspection import control_machine
-from mesosctl.inspection.status import ClusterStatus, gather
+from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
@@ -28,7 +28,7 @@ WIDTHS = (12, 0)
 
 def ask(session: Session) -> ClusterStatus:
     with session.run("status") as run:
-        found = gather(run)
+        found = with_disasters(run, gather(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
     return found
@@ -104,6 +104,9 @@ def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
     for component in COMPONENTS:
         if health := found.healths.get(component.probe.summary_key):
             yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
+    for disaster in found.disasters:
+        yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
+        yield f"  → {disaster.fix}"
     yield from app_lines(found)
     yield from certificate_lines(session.cluster, found)
     yield from versions.present(found.hosts)

@@ -18,7 +18,7 @@ MESOS_FLAGS = (
     *("work_dir", "quorum", "registry", "port", "ip", "hostname", "domain", "attributes", "resources", "default_role"),
     *("containerizers", "launcher", "runtime_dir", "cgroups_root", "cgroups_hierarchy", "recover"),
     *("authenticate_frameworks", "authenticate_http_frameworks", "authenticate_agents"),
-    *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key"),
+    *("authenticate_http_executors", "authenticate_http_readwrite", "jwt_secret_key", "volume_retention"),
 )
 """The flags of masters and agents that the safety checks compare. None holds a secret."""
 MARATHON_FLAGS = ("mesos_authentication_principal", "internal_store_backend", "mesos_role")
@@ -62,6 +62,10 @@ class MesosFacts:
     """Ids of the tasks that run on the agent, from its checkpoints."""
     grouped: tuple[str, ...] = ()
     """Those of them that share an executor: tasks of pods, and of frameworks with their own executors."""
+    owners: Mapping[str, str] = field(default_factory=dict)
+    """The id of each task's framework."""
+    frameworks: Mapping[str, str] = field(default_factory=dict)
+    """The names of the bundled agent's frameworks, by id."""
     volume_paths: tuple[str, ...] = ()
     """The persistent volumes in the agent's work_dir."""
     volume_roles: frozenset[str] = frozenset()
@@ -116,6 +120,8 @@ def read(answer: PrintedValues) -> MesosFacts:
         masters=tuple(line.strip() for line in answer.all("mesos_address")),
         tasks=tuple(answer.all("mesos_task")),
         grouped=tuple(answer.all("mesos_grouped")),
+        owners={task: framework for framework, task in answer.pairs("mesos_owner")},
+        frameworks=dict(answer.pairs("mesos_framework")),
         volume_paths=tuple(answer.all("mesos_volume")),
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
         trash_paths=tuple(answer.all("mesos_trashed")),

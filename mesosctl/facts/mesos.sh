@@ -171,13 +171,20 @@ for _program in mesos-master mesos-agent; do
 		esac
 		for _run in "$_dir"/meta/slaves/latest/frameworks/*/executors/*/runs/*; do
 			if [ -L "$_run" ] || [ -e "$_run/executor.sentinel" ]; then continue; fi
-			_name=${_run%/runs/*}
+			_name=${_run%/runs/*} _framework=${_run%/executors/*}
 			for _task in "$_run"/tasks/*; do
 				[ -d "$_task" ] || continue
 				note mesos_task "${_task##*/}"
+				note mesos_owner "${_framework##*/} ${_task##*/}"
 				# the executor of a single task has its name
 				[ "${_task##*/}" = "${_name##*/}" ] || note mesos_grouped "${_task##*/}"
 			done
+		done
+		for _info in "$_dir"/meta/slaves/latest/frameworks/*/framework.info; do
+			[ -r "$_info" ] || continue
+			_framework=${_info%/*}
+			read -r _name <"$_info" || :
+			case $_name in "{"*'"name":"'*) _name=${_name#*'"name":"'} && note mesos_framework "${_framework##*/} ${_name%%'"'*}" ;; esac
 		done
 		for _path in "$_dir"/volumes/roles/*/*; do
 			[ ! -d "$_path" ] || note mesos_volume "$_path"

@@ -70,7 +70,8 @@ def diagnose(
 ) -> list[Cause]:
     """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
     now = now or datetime.now(UTC)
-    lost, checks = list(_lost_data(cluster, facts)), list(_checks(findings))
+    disasters = [Cause(each.id, each.what, each.hosts, each.evidence, each.fix) for each in status.disasters]
+    lost, checks = disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
     declared = list(_certificates(cluster, now))
     found = [
         *lost,
@@ -81,16 +82,19 @@ def diagnose(
         *_installed(certificates or {}, _hosts(declared), now),
         *_paths(cluster, facts),
     ]
-    found += _services(status, _hosts(found))
-    found += _agents(status, _hosts(found))
-    found += _health(cluster, status, _hosts(found))
-    found += _orphans(status)
+    if not disasters:  # the rest would be their symptoms
+        found += _services(status, _hosts(found))
+        found += _agents(status, _hosts(found))
+        found += _health(cluster, status, _hosts(found))
+        found += _orphans(status)
     return [_with_command(cause) for cause in _merged(cluster, found)]
 
 
 def effects(status: ClusterStatus) -> list[str]:
     """What the causes mean for the whole cluster, a line each."""
     ensemble = status.healths.get("ensemble")
+    if status.disasters:
+        return ["Running tasks are not affected, but none of them is replaced if it ends"]
     if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.NO_QUORUM:
         return ["ZooKeeper has lost its quorum: tasks keep running, but none is started or replaced"]
     if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.SPLIT:
@@ -122,7 +126,7 @@ def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     kept = any(server_data(cluster, its).commits for its in facts.values())
     for directory, names in zookeeper_members.emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
-        fix = BOOTSTRAP if kept else f"{BOOTSTRAP} says what to do"
+        fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
         yield Cause("zookeeper-data", "ZooKeeper has lost its data", tuple(names), evidence, fix)
 
 
@@ -292,7 +296,10 @@ def _orphans(status: ClusterStatus) -> Iterator[Cause]:
         own = bool(marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()))
         if state.disconnected > own:
             evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
-            fix = f"start the framework again, or end its tasks: `curl -d frameworkId=ID {address}/teardown`"
+            fix = (
+                "start the framework again. Those of a Marathon whose state is lost end with `mesosctl recover "
+                f"without-backup --end-tasks`, those of another framework with a POST to {address}/teardown"
+            )
             yield Cause("no-owner", "tasks without an owner", (host.host,), evidence, fix)
 
 

@@ -10,7 +10,7 @@ from mesosctl.inspection import control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import findings, proxy
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
-from mesosctl.inspection.status import ClusterStatus, gather
+from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Role
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import authority, identity
@@ -34,7 +34,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     run.gather(deep=True)
     proxy.gather(run)
     certificates = installed_certificates(run)
-    status = gather(run)
+    status = with_disasters(run, gather(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
     own_faults = identity.refusals(cluster, run.facts)
@@ -42,7 +42,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, findings(cluster, run.facts, failures), status, certificates=certificates)
-    probes = _probes(run, status, causes) if probe and not own_faults else []
+    probes = _probes(run, status, causes) if probe and not own_faults and not status.disasters else []
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status)]
     return Examination(status, tuple(causes), tuple(probes))

@@ -15,7 +15,8 @@ from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
 from mesosctl.engine.probe import ask, script
 from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import control_machine
+from mesosctl.inspection import control_machine, disasters
+from mesosctl.inspection.disasters import Disaster
 from mesosctl.model import Cluster, Host
 from mesosctl.model.app_diagnosis import AppDiagnosis
 from mesosctl.report import HostFailure
@@ -23,6 +24,7 @@ from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos import interpreter
+from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
 from mesosctl.tasks.refusal import Refusal
@@ -43,13 +45,17 @@ class ClusterStatus:
     all of its hosts were asked."""
     out_of_date: Refusal | None = None
     """What this control machine lacks."""
+    disasters: tuple[Disaster, ...] = ()
+    """Empty unless `with_disasters` has looked for them."""
 
     @property
     def green(self) -> bool:
         """Whether every service runs, is enabled, is in its quorum, is registered, and could start again. The state
         of apps does not count."""
-        return all(self._works(host) for host in self.hosts) and all(
-            health is None or health.healthy for health in self.healths.values()
+        return (
+            not self.disasters
+            and all(self._works(host) for host in self.hosts)
+            and all(health is None or health.healthy for health in self.healths.values())
         )
 
     @staticmethod
@@ -80,6 +86,7 @@ class ClusterStatus:
         """As JSON: `hosts`, and the health of each component."""
         return {
             "hosts": [_document(host) for host in self.hosts],
+            "disasters": [asdict(disaster) for disaster in self.disasters],
             **{key: asdict(health) if health else None for key, health in self.healths.items()},
             "out_of_date": {key: getattr(self.out_of_date, key) for key in ("id", "what", "fix")}
             if self.out_of_date
@@ -134,6 +141,17 @@ def gather(run: Run) -> ClusterStatus:
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
     healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}
     return ClusterStatus(hosts=hosts, healths=healths, out_of_date=control_machine.out_of_date(cluster, answers))
+
+
+def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
+    """Look for lost data and a lost quorum. That takes the hosts' facts, which a cluster without symptoms is spared."""
+    standings = (standing for host in status.hosts for standing in host.standings.values())
+    has_orphans = any(isinstance(standing, MasterState) and standing.disconnected for standing in standings)
+    if not status.healths.get("ensemble") or (status.green and not has_orphans):
+        return status
+    if not run.facts:
+        run.gather()
+    return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
 
 
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:

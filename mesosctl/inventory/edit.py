@@ -70,6 +70,18 @@ def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
     raise RefusedError(f"{path} cannot be edited safely", fix=f"write lost_hosts in one line, with {address}")
 
 
+def with_automatic_quorum(path: Path, data: bytes) -> bytes:
+    """The inventory in which the masters' quorum follows their number. Raises RefusedError as `without_host` does."""
+    document = yaml.safe_load(data)
+    mesos = document.get("mesos") or {}
+    if mesos.get("quorum", "auto") == "auto":
+        return data
+    edited = re.sub(rb"^([^#\n]*\bquorum:[ \t]*)\d+", rb"\g<1>auto", data, flags=re.M)
+    if yaml.safe_load(edited) == {**document, "mesos": {**mesos, "quorum": "auto"}}:
+        return edited
+    raise RefusedError(f"{path} cannot be edited safely", fix="set `mesos.quorum` to auto")
+
+
 def with_secure(path: Path, value: bool | str) -> bytes:
     """The inventory with this value of `secure`. Raises RefusedError as `without_host` does."""
     data = read(path)

@@ -91,6 +91,10 @@ class StepsOperation(Operation[Plan, Outcome]):
     revert: bool = False
     guarded: bool = False
     """Whether the safety checks come first."""
+    requires: Sequence[Precondition] = ()
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return self.requires
 
     def plan(self, context: Context) -> Plan:
         return planned(context, self.steps, self.question, revert=self.revert, guarded=self.guarded)

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.operations import proxy, workflow
-from mesosctl.operations.base import Operation, Plan, planned
+from mesosctl.operations.base import Operation, Plan, Precondition, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import data_intact
 from mesosctl.operations.removals import SOFTWARE
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
@@ -24,6 +26,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     action: str = "bootstrap"
     use_canary: bool = True
     may_shrink = True
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [data_intact]
 
     def plan(self, context: Context) -> BootstrapPlan:
         proxy.warn(context, overrides=context.preview)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inspection import disasters
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Precondition
 from mesosctl.operations.context import Context
@@ -65,10 +66,22 @@ def quorum_without(leaving: str) -> Precondition:
         silent = _silent(context, staying)
         if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
             what = f"cannot be reached, so ZooKeeper would have no quorum without {leaving}"
-            fix = "bring it back first. If most ZooKeeper servers are lost for good: mesosctl recover quorum"
+            fix = "bring it back first. If most ZooKeeper servers are lost for good: mesosctl recover quorum HOST…"
             refuse([Refusal(id="no-quorum", where=host_list(silent, 60), what=what, fix=fix)])
 
     return check
+
+
+def data_intact(context: Context) -> None:
+    """ZooKeeper must have the state of the Marathon whose tasks run. `bootstrap --accept` overrides that."""
+    if loss := disasters.lost_data(context.cluster, context.facts):
+        refuse([loss.refusal(may_be_accepted=True)], context.accepted)
+
+
+def no_disaster(context: Context) -> None:
+    """Services that are started without ZooKeeper's data or quorum would only be waited for in vain."""
+    found = disasters.diagnose(context.cluster, context.facts, context.ledger.unreachable)
+    refuse(disaster.refusal() for disaster in found)
 
 
 def _silent(context: Context, hosts: Sequence[Host]) -> list[str]:

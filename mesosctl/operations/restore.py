@@ -4,31 +4,28 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from mesosctl.apps.restored import await_tasks
-from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
+from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
-from mesosctl.operations import services
+from mesosctl.operations import losses, services
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import Context
+from mesosctl.operations.losses import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
-from mesosctl.resources.program import APPLY
+from mesosctl.operations.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.tasks.refusal import some
 from mesosctl.tasks.safety_checks import zookeeper_state
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
-STOPPED = ("marathon", "mesos-agent", "mesos-master")
-"""Services that stop for a restore."""
 BEFORE_MARATHON = ("zookeeper", "masters", "agents")
 """Stages of `start-cluster`."""
-DECISIVE = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
-"""Roles of hosts without which nothing is restored."""
 NOT_STOPPED = (
     "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
     "mesosctl start-cluster. Remove a host that is gone for good from the inventory first."
@@ -44,7 +41,11 @@ class RestorePlan(Plan):
     """The backup's other trees in ZooKeeper that the cluster lacks."""
     lost: trees.Lost
     empty_volumes: Sequence[str]
-    """Apps that will start with an empty volume, because its agent is not in this cluster."""
+    """Apps that will start with an empty volume, because no agent of this cluster has theirs."""
+    starts_zookeeper: bool = False
+    """ZooKeeper does not serve, so the plan knows nothing of its present data."""
+    workloads: Workloads = field(default_factory=Workloads)
+    losses: Losses = field(default_factory=Losses)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -69,45 +70,67 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def preconditions(self) -> Sequence[Precondition]:
         return [
+            self._valid_backup,
             self._same_distribution,
             reachable(*DECISIVE),
             lambda context: check_login(context.cluster, context.facts),
         ]
 
     def plan(self, context: Context) -> RestorePlan:
-        with znodes.connected(context.cluster) as zookeeper:
-            present = trees.read(zookeeper, context.cluster)
-        interrupted = trees.interrupted(present)
-        plan = RestorePlan(
-            question=f"Restore this into {context.cluster.name}?",
-            resumed=interrupted is not None,
-            others=trees.missing(self.data, present) if interrupted is None else interrupted,
-            lost=trees.lost(present, self.data),
-            empty_volumes=list(trees.without_volumes(self.data, present)) if trees.agents(present) else [],
-        )
-        if not plan.resumed:
-            check_lost(plan, context.accepted, self.made)
+        plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
+        check_lost(plan, context.accepted, self.made)
         return plan
 
-    def apply(self, plan: RestorePlan, context: Context) -> Restored:
-        """Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
+    def _plan(self, context: Context, *, zookeeper_serves: bool) -> RestorePlan:
+        present = Data({}, {})
+        if zookeeper_serves:
+            with znodes.connected(context.cluster) as zookeeper:
+                present = trees.read(zookeeper, context.cluster)
+        interrupted, workloads = trees.interrupted(present), losses.ask(context)
+        framework = trees.framework_after(self.data, present, workloads.summary)
+        on_agents = losses.of(context, workloads, self.data, framework, former=trees.framework_id(present))
+        lost = trees.lost(present, self.data)
+        unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(self.data).keys()
+        knows_agents = trees.agents(present) or not workloads.unasked
+        return RestorePlan(
+            question=f"Restore this into {context.cluster.name}?",
+            resumed=interrupted is not None,
+            starts_zookeeper=not zookeeper_serves,
+            others=trees.missing(self.data, present) if interrupted is None else interrupted,
+            lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
+            empty_volumes=trees.without_volumes(self.data, present, workloads.summary) if knows_agents else [],
+            workloads=workloads,
+            losses=on_agents,
+        )
 
-        Agents are restarted as well: if ZooKeeper lost its data, its servers refuse the connections of older clients.
-        """
+    def apply(self, plan: RestorePlan, context: Context) -> Restored:
+        """Masters come first, because only they know the agents, and so the tasks of the backup that may still run."""
         cluster, start = context.cluster, services.start_steps()
-        _run(context, [step for step in services.stop_steps() if step.stage.name in STOPPED], NOT_STOPPED)
+        if plan.starts_zookeeper:
+            context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
+        if plan.starts_zookeeper or context.preview:
+            # ZooKeeper could not be read before, or apps may have changed while the operator was asked.
+            plan = self._plan(context, zookeeper_serves=True)
+            check_lost(plan, context.accepted, self.made, "nothing was restored")
+        run_steps(context, stop_clients(), NOT_STOPPED)
         with _writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, self.data, plan.others)
-        _run(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
+        run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
+        losses.end_former_marathons(context, plan.losses.former_marathons)
         with _writing(context, "Marathon's state") as zookeeper:
-            empty = trees.write_marathon(zookeeper, cluster, self.data)
+            empty = trees.write_marathon(zookeeper, cluster, self.data, plan.workloads.summary)
         if empty:
-            context.events.say(f"{some(empty, 'in all')}: starts with an empty volume, as its agent is not here")
+            context.events.say(f"{some(empty, 'in all')}: starts with an empty volume, as no agent has its own")
         rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
-        _run(context, rest, "Everything is restored, but not all services run. Next: mesosctl start-cluster")
+        run_steps(context, rest, "Everything is restored, but not all services run. Next: mesosctl start-cluster")
+        losses.await_release(context, plan.losses)
         with context.apis() as apis:
             await_tasks(apis.marathon, trees.tasks(self.data), context.events.say)
         return Restored(empty_volumes=list(empty))
+
+    def _valid_backup(self, context: Context) -> None:
+        if damage := trees.damage(self.data):
+            raise RefusedError(f"the backup is damaged: {damage}; nothing was changed", fix="restore another one")
 
     def _same_distribution(self, context: Context) -> None:
         bundled = context.cluster.distribution == "bundled"
@@ -131,17 +154,6 @@ def _writing(context: Context, what: str) -> Iterator[znodes.ZooKeeper]:
         raise
 
 
-def _run(context: Context, steps: Sequence[Step], otherwise: str) -> None:
-    """Start or stop services. Raises MesosctlError that ends with `otherwise`, unless only agents failed."""
-    report = context.execute(steps, APPLY, guarded=False)
-    if report.interrupted:
-        context.events.warn(f"\n{otherwise}")
-    decisive = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}
-    expect(replace(report, hosts=decisive), otherwise)
-    if report.failures:
-        context.events.warn(f"Continuing without {some(list(report.failures), 'hosts')}, where only agents run")
-
-
 def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Raises MesosctlError for what would otherwise show only after the services have been stopped."""
     if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
@@ -151,13 +163,21 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         )
 
 
-def check_lost(plan: RestorePlan, accepted: Collection[str], made: str) -> None:
-    """Raises RestoreRefusal unless the operator accepted everything that would be lost."""
+def check_lost(plan: RestorePlan, accepted: Collection[str], made: str, result: str = "nothing was changed") -> None:
+    """Raises RestoreRefusal unless the operator accepted everything that would be lost.
+
+    A restore that resumes has already replaced apps and settings, but no volume is released before it ends.
+    """
     reasons = []
-    for id, names in ((LOST_APPS, plan.lost.apps), (LOST_SETTINGS, plan.lost.settings)):
+    for id, names in () if plan.resumed else ((LOST_APPS, plan.lost.apps), (LOST_SETTINGS, plan.lost.settings)):
         if names and id not in accepted:
             reasons.append(f"  - {some(names, 'in all')}\n    to do it anyway: --accept {id}")
+    fixes = []
+    if reasons and not plan.starts_zookeeper:
+        fixes.append("`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now")
+    if volumes := plan.losses.objection(accepted):
+        reasons.append(volumes)
+        fixes.append(losses.COPY_FIRST)
     if reasons:
-        head = f"refused, nothing was changed. These would be lost, as the backup of {made} lacks them or has others:"
-        fix = "keep them with a backup of this cluster: mesosctl backup OTHER-FILE"
-        raise RestoreRefusal(plan, "\n".join([head, *reasons]), fix=fix)
+        head = f"refused, {result}. These would be lost, as the backup of {made} lacks them or has others:"
+        raise RestoreRefusal(plan, "\n".join([head, *reasons]), fix="\n  ".join(fixes) or "run them again afterwards")

@@ -93,7 +93,7 @@ def execute(
     others = other_members(run.cluster, run.hosts) if guarded else []
     seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
     if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):
-        refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts))
+        refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts), accepted)
     if mode.write and any("zookeeper_package" in step.stage.tasks for step in steps):
         tarball.ensure_pinned(run.cluster, run.facts)
     _keep_secrets(run, steps, store=mode.write, accepted=accepted)

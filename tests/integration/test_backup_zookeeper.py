@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -10,8 +11,9 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE, make_digest_acl
 
+from mesosctl.apps.zookeeper import ForeignError
+from mesosctl.operations.backup import server_files
 from mesosctl.operations.backup.contents import Znode
-from mesosctl.operations.backup.znodes import ForeignError
 from mesosctl.operations.backup.znodes import ZooKeeper as Trees
 from tests.integration.zookeeper import ZooKeeper
 
@@ -140,3 +142,48 @@ def test_data_go_over_to_another_password_while_both_are_in_use(client: Any, zoo
     for its in (old, mixed, new):
         its.stop()
         its.close()
+
+
+def test_the_files_of_a_killed_server_give_the_tree_that_its_clients_saw(tmp_path: Path) -> None:
+    server = ZooKeeper(tmp_path)
+
+    def write_and_kill(root: str) -> tuple[int, dict[str, bytes]]:
+        server.start()
+        client = KazooClient(hosts=server.server)
+        try:
+            client.start(timeout=60)
+            for name in ("changed", "deleted", "kept"):
+                client.create(f"{root}/{name}", name.encode(), makepath=True)
+            client.create(f"{root}/ephemeral", ephemeral=True)
+            client.create(f"{root}/numbered", sequence=True, include_data=True)
+            for version in (-1, 99):  # the second transaction fails as a whole
+                both = client.transaction()
+                both.create(f"{root}/multi{version}")
+                both.set_data(f"{root}/changed", b"%d" % version, version=version)
+                both.commit()
+            client.delete(f"{root}/deleted")
+            zxid = client.set(root, b"last").mzxid
+            return zxid, {f"/tree{path}": node.data for path, node in Trees(client).copy("/tree").items()}
+        finally:
+            server.kill()
+            client.stop()
+            client.close()
+
+    def stored() -> tuple[int, dict[str, bytes]]:
+        state = server_files.load([str(path) for path in folder.iterdir()], lambda path: Path(path).read_bytes())
+        return state.zxid, {path: data for path, data in state.nodes.items() if path.startswith("/tree")}
+
+    folder = tmp_path / "data" / "version-2"
+    write_and_kill("/tree/first")
+    expected = write_and_kill("/tree/second")  # its start has written a snapshot of the first
+    assert stored() == expected
+    oldest, newest = sorted(folder.glob("snapshot.*"))
+    first_log = folder / "log.1"
+    first_log.rename(tmp_path / "log.1")
+    assert stored() == expected, "the snapshot has what that log had"
+    (tmp_path / "log.1").rename(first_log)
+    newest.write_bytes(newest.read_bytes()[:300])
+    assert stored() == expected, "an earlier snapshot and the logs make up for one that is cut off"
+    oldest.write_bytes(b"")
+    with pytest.raises(server_files.DamagedFiles, match="no snapshot"):
+        stored()

@@ -77,6 +77,8 @@ TOUR = """
 0 recover secrets: --dry-run
 0 backup: backup --passphrase env:PASSPHRASE
 2 restore: backup --passphrase env:PASSPHRASE --dry-run
+4 recover quorum: h1 --dry-run
+4 recover without-backup: --dry-run
 2 restart: marathon --dry-run
 0 upgrade: --dry-run
 0 upgrade: --finalize --yes

@@ -22,6 +22,7 @@ VARIABLES = {
     "refusal": (
         "LOST_APPS",
         "LOST_SETTINGS",
+        "LOST_VOLUMES",
         "FOREIGN_IDS",
         "OTHER_CLUSTER",
         "CLUSTER_NAME",

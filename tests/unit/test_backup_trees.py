@@ -11,7 +11,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.restore import RestorePlan, check_lost
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Reservation, TaskAgent
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, InstanceTask, Reservation, TaskAgent, VolumeRecord
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
 from mesosctl.runtime.master.agent_records import AGENTS
@@ -31,7 +31,10 @@ def tree(values: dict[str, bytes]) -> Nodes:
     return found
 
 
-def instance(app: str, agent: str, *, volume: bool = False, text: str = "") -> bytes:
+def instance(
+    app: str, agent: str, *, volume: bool = False, text: str = "", task: str = "", volume_id: str = ""
+) -> bytes:
+    volumes = (VolumeRecord("data", volume_id),) if volume_id else ()
     return records.write(
         StoredInstance(
             app=(app, "v1"),
@@ -40,7 +43,8 @@ def instance(app: str, agent: str, *, volume: bool = False, text: str = "") -> b
             goal=Goal.RUNNING,
             incarnation=1,
             agent=TaskAgent(agent, "h1", region=text),
-            reservation=Reservation("r", ()) if volume else None,
+            reservation=Reservation("r", volumes) if volume or volumes else None,
+            task=InstanceTask(task, 1.0) if task else None,
         )
     )
 
@@ -141,3 +145,44 @@ def test_nothing_starts_with_half_of_a_restore() -> None:
     half = Data(mesos={trees.REGISTRY: Znode(b"8")}, marathon={trees.REGISTRY: Znode(mark)})
     assert trees.interrupted(half) == ["kafka"]
     assert trees.interrupted(BACKUP) is None
+
+
+@pytest.mark.parametrize(
+    ("agents", "on_agents", "stays"),
+    [
+        (("S1",), trees.NOT_ASKED, True),
+        (("S2",), trees.OnAgents(volumes=frozenset({"v"}), asked=frozenset({"h1"})), True),  # its agent has a new id
+        ((), trees.OnAgents(unasked=frozenset({"h1"})), True),  # its host is down
+        (("S1",), trees.OnAgents(asked=frozenset({"h1"})), False),  # it was destroyed after the backup
+        ((), trees.OnAgents(asked=frozenset({"h2"})), False),
+    ],
+)
+def test_an_instance_stays_as_long_as_its_volume_may_exist(agents, on_agents, stays) -> None:
+    backup = cluster((), {}, {f"{records.INSTANCE}db.1": instance("/db", "S1", volume_id="v")})
+    present = cluster(agents, {}, {})
+    assert ("instance:db.1" in keys(trees.marathon(backup, present, on_agents))) is stays
+    assert trees.without_volumes(backup, present, on_agents) == ([] if stays else ["/db"])
+
+
+def test_the_framework_of_the_backup_returns_if_it_still_has_tasks_or_volumes() -> None:
+    busy = cluster(("S0",), {}, {records.FRAMEWORK: b'"F2"', f"{records.INSTANCE}x.1": instance("/x", "S0")})
+    written = trees.marathon(BACKUP, busy, trees.OnAgents(frameworks=frozenset({"F1", "F2"})))
+    assert trees.framework_id(Data({}, written)) == "F1"
+
+
+@pytest.mark.parametrize(
+    ("marathon", "damage"),
+    [
+        (tree({"app:/web": b'"v1"', "app:/web@v1": b"{}", "instance:web.1": instance("/web", "S0")}), ""),
+        (tree({"app:/web": b'"v2"', "app:/web@v1": b"{}"}), "lacks the definition of app:/web"),
+        (tree({"instance:web.1": b'{"app": '}), "instance:web.1 cannot be read"),
+        (tree({"instance:web.1": b"zzz"}), "instance:web.1 cannot be read"),
+        (tree({"instance:web.1": b"{}"}), "instance:web.1 is incomplete"),
+        ({**tree({}), "/a/b": Znode()}, "/a/b without its parent"),
+        ({**tree({}), trees.REGISTRY: Znode(b'7 {"format": 2}')}, "of a later release"),
+    ],
+)
+def test_a_state_that_marathon_could_not_load_is_damaged(marathon: Nodes, damage: str) -> None:
+    found = trees.damage(Data(tree({}), marathon))
+    assert damage in found
+    assert bool(found) is bool(damage)

@@ -169,6 +169,7 @@ def test_export_and_import(document):
 def test_backup_and_restore(document, writes, monkeypatch):
     monkeypatch.setattr(znodes, "connected", lambda cluster: nullcontext())
     monkeypatch.setattr(trees, "read", lambda *_: Data({}, {}, {}))
+    monkeypatch.setattr(ClusterApis, "agent_reports", lambda *_: [])
     saved = document(f"backup file {PHRASE}")
     assert saved["contents"]["apps"] == []
     found = document(f"restore file -n {PHRASE}", 2)

@@ -5,7 +5,8 @@ The bundled runtime keeps each value in a node of its own, `registry/SHARD/KEY`,
 Marathon keeps apps at `state/app/BUCKET/ID`, an Apache master nothing.
 
 A restore has to fit what it writes to the agents of the cluster, which a master knows by their ids: instances on other
-agents are left out, and Marathon starts new ones; those on the same agents keep running.
+agents are left out, and Marathon starts new ones; those on the same agents keep running. An instance with volumes stays
+as long as they may exist, whatever its agent's id is by now: Marathon releases the volumes that no instance has.
 """
 
 from __future__ import annotations
@@ -18,9 +19,11 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
+from mesosctl.apps.zookeeper import ForeignError
+from mesosctl.inspection.disasters import ABANDONED_NODE
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
-from mesosctl.operations.backup.znodes import OWN, ForeignError, ZooKeeper
+from mesosctl.operations.backup.znodes import OWN, ZooKeeper
 
 REGISTRY = "/registry"
 """The node of the bundled runtime that its programs read first. They refuse to start if it contains more than a number
@@ -42,6 +45,37 @@ class Lost:
 
     def __bool__(self) -> bool:
         return bool(self.apps or self.settings)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OnAgents:
+    """What the agents say that they have."""
+
+    frameworks: frozenset[str] = frozenset()
+    """Ids of the frameworks that have tasks or volumes."""
+    volumes: frozenset[str] = frozenset()
+    asked: frozenset[str] = frozenset()
+    """Host names of the agents that have named all their volumes."""
+    unasked: frozenset[str] = frozenset()
+    """Those of the cluster's other agents."""
+
+
+NOT_ASKED = OnAgents()
+
+
+@dataclass(frozen=True, slots=True)
+class InstanceIds:
+    """The tasks and volumes that a state of Marathon has an instance for."""
+
+    ids: frozenset[str]
+    apache_instances: bytes
+    """Apache Marathon's records, which are only searched."""
+
+    def has_task(self, id: str) -> bool:
+        return id in self.ids or id.encode() in self.apache_instances
+
+    def has_volume(self, id: str) -> bool:
+        return id in self.ids or id.rpartition("#")[2].encode() in self.apache_instances
 
 
 def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
@@ -126,17 +160,65 @@ def tasks(data: Data) -> Counter[str]:
     return Counter(str(each["app"][0]) for each in instances if each["condition"] == "Running" and not each.get("pod"))
 
 
-def without_volumes(backup: Data, present: Data) -> list[str]:
-    """Apps whose volumes are on agents that the cluster does not have."""
+def instances_of(data: Data) -> InstanceIds:
+    ids = set()
+    for key, node in _values(data.marathon):
+        if key.startswith(INSTANCE) and (instance := _decoded(node))["goal"] != "Decommissioned":
+            ids |= {task["id"] for task in (instance.get("task"), *instance.get("others", ())) if task}
+            ids |= _volumes(instance)
+    apache = (node.data for path, node in data.marathon.items() if path.startswith("/state/instance/"))
+    return InstanceIds(frozenset(ids), b"\n".join(apache))
+
+
+def framework_id(data: Data) -> str:
+    """That of the bundled Marathon; "" if it has none."""
+    return next((str(_decoded(node)) for key, node in _values(data.marathon) if key == FRAMEWORK), "")
+
+
+def abandoned(data: Data) -> list[str]:
+    """The ids of former Marathons whose tasks the operator has left running."""
+    return data.marathon.get(ABANDONED_NODE, Znode()).data.decode(errors="replace").split()
+
+
+def framework_after(backup: Data, present: Data, on_agents: OnAgents) -> str:
+    """The framework id of the restored Marathon.
+
+    That of the backup if it still has tasks or volumes, which no other id could take over. Otherwise a Marathon with
+    instances keeps its own, and so can end their tasks.
+    """
+    has_instances = any(key.startswith(INSTANCE) for key, _ in _values(present.marathon))
+    if has_instances and framework_id(backup) not in on_agents.frameworks:
+        return framework_id(present) or framework_id(backup)
+    return framework_id(backup)
+
+
+def damage(data: Data) -> str:
+    """What keeps a master or Marathon from starting with this state; "" if nothing does."""
+    for name, nodes in (("the masters'", data.mesos), ("Marathon's", data.marathon)):
+        if not (nodes.get(REGISTRY, Znode()).data.strip() or b"0").isdigit():
+            return f"{name} state is of a later release, or of an unfinished restore"
+        if orphan := next((path for path in nodes if path and path.rpartition("/")[0] not in nodes), ""):
+            return f"{name} state has the node {orphan} without its parent"
+    values = dict(_values(data.marathon))
+    for key, node in values.items():
+        try:
+            value: Any = _decoded(node)
+            if key.startswith(("app:", "pod:")) and "@" not in key and f"{key}@{value}" not in values:
+                return f"Marathon's state lacks the definition of {key}"
+            if key.startswith(INSTANCE) and not {"app", "condition", "goal"} <= set(value):
+                return f"Marathon's record {key} is incomplete"
+        except (ValueError, TypeError, zlib.error):
+            return f"Marathon's record {key} cannot be read"
+    return ""
+
+
+def without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
+    """Apps whose volumes no agent of the cluster has."""
     known = agents(present)
-    found = {
-        str(instance["app"][0])
-        for key, node in _values(backup.marathon)
-        if key.startswith(INSTANCE)
-        and (instance := _decoded(node)).get("reservation")
-        and _agent(instance) not in known
-    }
-    return sorted(found)
+    instances = (_decoded(node) for key, node in _values(backup.marathon) if key.startswith(INSTANCE))
+    return sorted(
+        {str(each["app"][0]) for each in instances if each.get("reservation") and not _stays(each, known, on_agents)}
+    )
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
@@ -154,15 +236,15 @@ def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: 
         zookeeper.write(cluster.mesos.zk_path, nodes, last=REGISTRY)
 
 
-def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data) -> list[str]:
+def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
     """Put Marathon's state in place, once the agents have registered. Returns the apps whose volumes are missing."""
     present = read(zookeeper, cluster)
-    nodes = marathon(backup, present)
+    nodes = marathon(backup, present, on_agents)
     for path, node in nodes.items():
         if _key(path) == FRAMEWORK:
             zookeeper.put(cluster.marathon.zk_path + path, node.data)  # first: a run after an interruption keeps it
     zookeeper.write(cluster.marathon.zk_path, nodes, last=REGISTRY)
-    return without_volumes(backup, present)
+    return without_volumes(backup, present, on_agents)
 
 
 def masters(backup: Data, present: Data) -> Nodes:
@@ -184,18 +266,15 @@ def masters(backup: Data, present: Data) -> Nodes:
     return found
 
 
-def marathon(backup: Data, present: Data) -> Nodes:
-    """Marathon's state without instances on missing agents, because Marathon would wait for the volumes of some.
-
-    If Marathon has instances now, it keeps its framework id, and so can end their tasks.
-    """
+def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
+    """Marathon's state without instances whose agents or volumes are missing, which it would wait for."""
     known = agents(present)
     found = {}
     for path, node in backup.marathon.items():
         key = _key(path)
-        if key != HANDOVER and not (key.startswith(INSTANCE) and _agent(_decoded(node)) not in known):
+        if key != HANDOVER and not (key.startswith(INSTANCE) and not _stays(_decoded(node), known, on_agents)):
             found[path] = node
-    if any(_key(path).startswith(INSTANCE) for path in present.marathon):
+    if framework_after(backup, present, on_agents) != framework_id(backup):
         found |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
     return found
 
@@ -219,5 +298,12 @@ def _decoded(node: Znode) -> Mapping[str, Any]:
     return found
 
 
-def _agent(instance: Mapping[str, Any]) -> str:
-    return str((instance.get("agent") or {}).get("id", ""))
+def _volumes(instance: Mapping[str, Any]) -> set[str]:
+    return {volume["id"] for volume in (instance.get("reservation") or {}).get("volumes", ())}
+
+
+def _stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
+    agent, volumes = instance.get("agent") or {}, _volumes(instance)
+    if volumes and (volumes & on_agents.volumes or agent.get("host") in on_agents.unasked):
+        return True
+    return agent.get("id") in known_agents and not (volumes and agent.get("host") in on_agents.asked)

@@ -1,42 +1,29 @@
-"""Copies trees of ZooKeeper to and from the control machine, over SSH: its port need not be open to that machine.
+"""Copies trees of ZooKeeper to and from the control machine.
 
 Ephemeral nodes are left out: they stand for living sessions, such as those of candidates for leadership.
 """
 
 from __future__ import annotations
 
-import logging
-import socket
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import cycle
 from typing import Any
 
 from kazoo.exceptions import KazooException, NoAuthError
 
+from mesosctl.apps.zookeeper import LOGIN, ForeignError, session
 from mesosctl.errors import MesosctlError
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Nodes, Znode
 from mesosctl.tasks.common import zookeeper_logins
-from mesosctl.transport import TransportError
-from mesosctl.transport.ssh import Forwarder
 
 AT_ONCE = 256
 """Requests that wait for an answer."""
-CONNECT_SECONDS = 60
 SETTLE_SECONDS = 60
 """How long a tree may keep changing before its copy is given up."""
-LOGIN = (
-    "zookeeper.credentials must be those with which the nodes were made; "
-    "`mesosctl status` says if this machine is out of date"
-)
 OWN = "/zookeeper"
 """The tree that the servers use themselves."""
-
-
-class ForeignError(MesosctlError):
-    """Nodes belong to another login of ZooKeeper."""
 
 
 class ZooKeeper:
@@ -179,55 +166,8 @@ class ZooKeeper:
 @contextmanager
 def connected(cluster: Cluster) -> Iterator[ZooKeeper]:
     """A session as Mesos and Marathon have it, with the cluster's credentials. Raises MesosctlError."""
-    from kazoo.client import KazooClient
-    from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
-    from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
-
-    servers = cluster.with_role(Role.ZOOKEEPER)
-    if not servers:
-        raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))
-    forwarder = Forwarder(cluster, servers[0])
-    turns = cycle(servers)
-    failures: list[TransportError] = []
-
-    def dial(**_: object) -> socket.socket:
-        """The next server, whichever kazoo means: it knows them by names that count for nothing."""
-        try:
-            return forwarder.dial(next(turns).name, cluster.zookeeper.client_port)
-        except TransportError as error:
-            failures.append(error)
-            raise ConnectionRefusedError(str(error)) from None
-
-    handler = SequentialThreadingHandler()
-    handler.create_connection = dial
-    logins = zookeeper_logins(cluster)
-    log = logging.getLogger(__name__)
-    log.addHandler(logging.NullHandler())
-    log.propagate = False
-    client = KazooClient(
-        hosts=",".join(["127.0.0.1"] * len(servers)),
-        timeout=30,
-        handler=handler,
-        default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if logins else OPEN_ACL_UNSAFE,
-        auth_data=[("digest", login) for login in logins],
-        logger=log,
-    )
-    fix = "mesosctl status shows its state; start it with: mesosctl start-cluster"
-    try:
-        try:
-            client.start(timeout=CONNECT_SECONDS)
-        except KazooTimeoutError:
-            why = f" ({failures[-1].what})" if failures else ""
-            raise MesosctlError(f"ZooKeeper does not answer{why}", fix=fix) from None
-        yield ZooKeeper(client, cluster.marathon.zk_path if logins else "")
-    except NoAuthError:
-        raise ForeignError("ZooKeeper does not allow this", fix=LOGIN) from None
-    except KazooException as error:
-        raise MesosctlError(f"ZooKeeper failed: {type(error).__name__} {error}".rstrip(), fix=fix) from None
-    finally:
-        client.stop()
-        client.close()
-        forwarder.close()
+    with session(cluster) as client:
+        yield ZooKeeper(client, cluster.marathon.zk_path if zookeeper_logins(cluster) else "")
 
 
 def _above(path: str) -> list[str]:

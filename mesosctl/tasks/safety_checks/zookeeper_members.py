@@ -11,7 +11,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import ensembles, majorities_meet, server_data, unread
+
+RESTORE = (
+    "mesosctl restore FILE brings back a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
+)
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
@@ -87,8 +92,7 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Ref
             some(names, "hosts"),
             f"ZooKeeper ran here before, and {directory} is empty now: it would start without the state of Mesos and "
             "Marathon, and every app would be forgotten",
-            "mount the disk or restore the directory, then run this again. If the data are lost, do it anyway, start "
-            "the cluster, and restore a backup (mesosctl restore FILE), or run the apps again",
+            f"if a disk is not mounted, mount it. If the data are lost, {RESTORE}",
             may_be_accepted=True,
         )
     unseen = [host.name for host in members if host.name not in facts]
@@ -104,22 +108,42 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Ref
 
 
 def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]]:
-    """The hosts whose ZooKeeper ran before and has no data now, by the directory that is empty."""
+    """The hosts whose ZooKeeper ran before and has no data now, by the directory that is empty.
+
+    A directory with `myid` alone may be that of a server whose first start failed. It counts if an agent has
+    registered, which proves that ZooKeeper has had data. A server that serves has them in its memory.
+    """
+    was_used = any(each.mesos.agent and each.mesos.agent.started for each in facts.values())
     found: dict[str, list[str]] = {}
     for host in cluster.with_role(Role.ZOOKEEPER):
         its = facts.get(host.name)
-        if its and its.zookeeper.started and not server_data(cluster, its).holds_data:
+        if not its or not its.zookeeper.started:
+            continue
+        data = server_data(cluster, its)
+        if not data.holds_data or (was_used and not data.commits and not data.unread and not its.zookeeper.serves):
             found.setdefault(its.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(host.name)
     return found
 
 
 def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Refusal]:
-    """What speaks against a mere start of ZooKeeper: all servers have lost their data. Servers that were not asked may
-    have them."""
-    names = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    if names - facts.keys() or any(server_data(cluster, facts[name]).commits for name in names):
+    """What speaks against a mere start of ZooKeeper: most or all of its servers have lost their data. Servers that
+    were not asked may have them."""
+    names = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    if set(names) - facts.keys():
         return []
-    return list(_nothing_found(cluster, facts))
+    kept = [name for name in names if server_data(cluster, facts[name]).commits]
+    if not kept:
+        return list(_nothing_found(cluster, facts))
+    empty = [name for hosts in emptied(cluster, facts).values() for name in hosts]
+    if len(empty) < majority(len(names)) or any(facts[name].zookeeper.serves for name in kept):
+        return []
+    first = ",".join([*kept, *empty][: majority(len(names))])
+    what = f"their data are gone: they could elect a leader without {some(kept, 'hosts')}, and empty that as well"
+    fix = (
+        f"stop ZooKeeper there, then start a bare majority first: `mesosctl start-cluster --limit {first}`, then "
+        "`mesosctl start-cluster`"
+    )
+    return [Refusal("zookeeper-data", some(empty, "hosts"), what, fix)]
 
 
 def _one_step(old: set[int], new: set[int]) -> str:

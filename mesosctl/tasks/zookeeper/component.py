@@ -142,7 +142,9 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
         verdict = Verdict.DEGRADED if found.missing else Verdict.HEALTHY
     else:
         unasked = sum(status.failure is not None for status in statuses.values())
-        verdict = Verdict.NO_QUORUM if unasked == 0 or serving + unasked < needed else Verdict.UNKNOWN
+        # A server that runs and takes no part would have joined a quorum, if it reached one.
+        is_looking = any(_runs(statuses[name]) for name in found.missing) and not serving
+        verdict = Verdict.NO_QUORUM if unasked == 0 or serving + unasked < needed or is_looking else Verdict.UNKNOWN
     return Ensemble(
         verdict=verdict,
         members=len(statuses),
@@ -150,6 +152,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
         followers=found.followers,
         missing=found.missing,
     )
+
+
+def _runs(status: HostStatus) -> bool:
+    return any(each.name == "zookeeper" and each.state == "active" for each in status.services)
 
 
 def _folders(cluster: Cluster) -> Folders:

@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Command
 from mesosctl.templates.filters import sh
 
-DATA_ENTRIES = ("version-2/", "myid", "zookeeper_server.pid", ".mesosctl-log", ".mesosctl-rest")
+DATA_ENTRIES = ("version-2/", "myid", "zookeeper_server.pid", ".mesosctl-log", ".mesosctl-rest", "before-recovery-*/")
 LOG_ENTRIES = ("zookeeper.log", "zookeeper.log.*", "zookeeper_audit.log*", "zookeeper.out", "zookeeper-*.out")
 
 

@@ -1,0 +1,85 @@
+"""A client of the cluster's ZooKeeper, over SSH: its port need not be open to the control machine."""
+
+from __future__ import annotations
+
+import logging
+import socket
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from itertools import cycle
+from typing import Any
+
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.tasks.common import zookeeper_logins
+from mesosctl.transport import TransportError
+
+CONNECT_SECONDS = 60
+LOGIN = (
+    "zookeeper.credentials must be those with which the nodes were made; "
+    "`mesosctl status` says if this machine is out of date"
+)
+
+
+class ForeignError(MesosctlError):
+    """Nodes belong to another login of ZooKeeper."""
+
+
+@contextmanager
+def session(cluster: Cluster, servers: Sequence[Host] = (), seconds: float = CONNECT_SECONDS) -> Iterator[Any]:
+    """A connected client of kazoo, with the cluster's credentials. It tries `servers`, by default all.
+
+    Raises MesosctlError.
+    """
+    from kazoo.client import KazooClient
+    from kazoo.exceptions import KazooException, NoAuthError
+    from kazoo.handlers.threading import KazooTimeoutError, SequentialThreadingHandler
+    from kazoo.security import CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAFE
+
+    from mesosctl.transport.ssh import Forwarder
+
+    servers = servers or cluster.with_role(Role.ZOOKEEPER)
+    if not servers:
+        raise MesosctlError("no host has the role zookeeper", where=str(cluster.path))
+    forwarder = Forwarder(cluster, servers[0])
+    turns = cycle(servers)
+    failures: list[TransportError] = []
+
+    def dial(**_: object) -> socket.socket:
+        """The next server, whichever kazoo means: it knows them by names that count for nothing."""
+        try:
+            return forwarder.dial(next(turns).name, cluster.zookeeper.client_port)
+        except TransportError as error:
+            failures.append(error)
+            raise ConnectionRefusedError(str(error)) from None
+
+    handler = SequentialThreadingHandler()
+    handler.create_connection = dial
+    logins = zookeeper_logins(cluster)
+    log = logging.getLogger(__name__)
+    log.addHandler(logging.NullHandler())
+    log.propagate = False
+    client = KazooClient(
+        hosts=",".join(["127.0.0.1"] * len(servers)),
+        timeout=30,
+        handler=handler,
+        default_acl=[*CREATOR_ALL_ACL, *READ_ACL_UNSAFE] if logins else OPEN_ACL_UNSAFE,
+        auth_data=[("digest", login) for login in logins],
+        logger=log,
+    )
+    fix = "mesosctl status shows its state; start it with: mesosctl start-cluster"
+    try:
+        try:
+            client.start(timeout=seconds)
+        except KazooTimeoutError:
+            why = f" ({failures[-1].what})" if failures else ""
+            raise MesosctlError(f"ZooKeeper does not answer{why}", fix=fix) from None
+        yield client
+    except NoAuthError:
+        raise ForeignError("ZooKeeper does not allow this", fix=LOGIN) from None
+    except KazooException as error:
+        raise MesosctlError(f"ZooKeeper failed: {type(error).__name__} {error}".rstrip(), fix=fix) from None
+    finally:
+        client.stop()
+        client.close()
+        forwarder.close()

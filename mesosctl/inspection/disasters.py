@@ -1,0 +1,138 @@
+"""Recognizes the two failures of ZooKeeper that no restart repairs: lost data, and a lost quorum.
+
+`status`, `doctor`, `start-cluster`, `bootstrap` and the recoveries all ask here, so that they agree.
+
+Lost data show in the servers' directories only until ZooKeeper starts again, which systemd may do by itself. After that
+the agents are the witnesses: they run tasks of a Marathon whose framework id ZooKeeper does not have.
+"""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.apps import zookeeper
+from mesosctl.apps.volumes import Task, report_from_disk
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.facts.mesos import Configured
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.tasks.marathon.service import framework
+from mesosctl.tasks.mesos.service import AGENT
+from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE, emptied
+from mesosctl.tasks.status import majority
+from mesosctl.tasks.zookeeper.members import server_data
+from mesosctl.text import host_list, plural
+
+LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
+FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
+"""Below `marathon.zk_path`: where the bundled Marathon keeps its framework id."""
+ABANDONED_NODE = "/abandoned"
+"""Likewise: the ids of former Marathons whose state the operator has given up."""
+CONNECT_SECONDS = 10
+
+
+@dataclass(frozen=True, slots=True)
+class Disaster:
+    id: str
+    what: str
+    hosts: tuple[str, ...]
+    evidence: str
+    fix: str
+
+    def refusal(self, *, may_be_accepted: bool = False) -> Refusal:
+        return Refusal(self.id, host_list(self.hosts, 60), f"{self.what}: {self.evidence}", self.fix, may_be_accepted)
+
+
+def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Disaster, ...]:
+    return tuple(filter(None, (lost_quorum(cluster, facts, unreachable), lost_data(cluster, facts))))
+
+
+def serving(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
+    """The servers that take part in a quorum."""
+    servers = cluster.with_role(Role.ZOOKEEPER)
+    return [host for host in servers if host.name in facts and facts[host.name].zookeeper.serves]
+
+
+def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Disaster | None:
+    """Too few servers can be reached for a quorum, and they have the cluster's data."""
+    servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    silent = [name for name in servers if name in unreachable]
+    survivors = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
+    if not survivors or serving(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
+        return None
+    return Disaster(
+        NO_QUORUM,
+        "ZooKeeper has lost its quorum",
+        tuple(silent),
+        f"it needs {majority(len(servers))} of its {len(servers)} servers, and {host_list(silent, 60)} cannot be "
+        f"reached. The data are still on {host_list(survivors, 60)}",
+        f"bring the hosts back. If they are lost for good: mesosctl recover quorum {' '.join(silent)}",
+    )
+
+
+def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Disaster | None:
+    """No server has the cluster's state any more. One that can copy it from the others has lost nothing."""
+    servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
+    if running := serving(cluster, facts):
+        tasks = _forgotten_tasks(cluster, facts, running)
+        if not tasks:
+            return None
+        evidence = f"it runs without the state of the Marathon that started {_described(tasks)}. They still run"
+        return Disaster(LOST_DATA, "ZooKeeper has lost its data", servers, evidence, RESTORE)
+    directories = emptied(cluster, facts)
+    if not directories or any(name not in facts or server_data(cluster, facts[name]).commits for name in servers):
+        return None
+    evidence = f"{', '.join(directories)} has no data on any server"
+    if tasks := marathon_tasks(cluster, facts):
+        evidence += f". The agents still run {_described(tasks)}"
+    fix = f"if a disk is not mounted, mount it. Otherwise {RESTORE}"
+    return Disaster(LOST_DATA, "ZooKeeper has lost its data", servers, evidence, fix)
+
+
+def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
+    """The tasks of the cluster's Marathon and of its predecessors, from the checkpoints of bundled agents."""
+    reports = (report_from_disk(name, each.mesos) for name, each in facts.items())
+    return [task for report in reports for task in report.tasks if task.framework == framework(cluster)]
+
+
+def stored_frameworks(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[str, set[str]]:
+    """Marathon's framework id ("" if it has none), and the abandoned ones. Raises MesosctlError."""
+    from kazoo.exceptions import NoNodeError
+
+    with zookeeper.session(cluster, servers, CONNECT_SECONDS) as client:
+
+        def content(node: str) -> str:
+            try:
+                return str(client.get(cluster.marathon.zk_path + node)[0].decode(errors="replace"))
+            except NoNodeError:
+                return ""
+
+        return content(FRAMEWORK_NODE).strip('"'), set(content(ABANDONED_NODE).split())
+
+
+def _forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
+    marathons = [each.mesos.marathon for each in facts.values() if each.mesos.marathon]
+    tasks = marathon_tasks(cluster, facts)
+    if not tasks or not marathons or not all(_keeps_state_there(cluster, each) for each in marathons):
+        return []
+    try:
+        current, abandoned = stored_frameworks(cluster, servers)
+    except MesosctlError:
+        return []  # a wrong login or a failing server, which other checks name
+    if any(task.framework_id == current for task in tasks):
+        # A stopped agent may have missed the end of a framework, and ends those tasks once it registers.
+        tasks = [task for task in tasks if AGENT in facts[task.host].running]
+    return [task for task in tasks if task.framework_id not in (current, *abandoned)]
+
+
+def _keeps_state_there(cluster: Cluster, marathon: Configured) -> bool:
+    """Whether a Marathon has its framework id where `stored_frameworks` looks for it."""
+    in_zookeeper = marathon.flags.get("internal_store_backend", "zk") == "zk"
+    return marathon.runtime == "bundled" and in_zookeeper and marathon.zk_path == cluster.marathon.zk_path
+
+
+def _described(tasks: Sequence[Task]) -> str:
+    return f"{plural(len(tasks), 'task')} of {some(sorted({task.app or task.id for task in tasks}), 'apps')}"
