@@ -129,6 +129,10 @@ proxy:
 # SELinux mode. (enforcing, permissive, disabled, unmanaged)
 selinux: permissive
 
+# `managed` opens the cluster's ports where firewalld or ufw is active. It never enables a firewall.
+# (managed, unmanaged)
+firewall: unmanaged
+
 # Write the names of all hosts into /etc/hosts.
 hosts_file: true
 

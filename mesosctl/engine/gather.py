@@ -18,13 +18,26 @@ from mesosctl.engine import deep_facts
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.occupants import with_occupants
-from mesosctl.facts import Facts, ListeningPort, Mount, docker, identity, mesos, network, ownership, ssh, zookeeper
+from mesosctl.facts import (
+    Facts,
+    ListeningPort,
+    Mount,
+    docker,
+    firewall,
+    identity,
+    mesos,
+    network,
+    ownership,
+    ssh,
+    zookeeper,
+)
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, without_comments
 from mesosctl.resources.reader import Awaited, unheard
 from mesosctl.tasks import certificate_expiry, ports
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.firewall import rules as firewall_rules
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
@@ -73,6 +86,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         "ports": " ".join(f"{port.number}:{port.program}" for port in ports.listening(cluster, host)),
         "mesos_launcher": LAUNCHER,
         "mesos_conf": configuration_directory(cluster),
+        **firewall_rules.variables(cluster, host),
     }
     for topic in TOPICS.values():
         head |= topic.variables(cluster, host)
@@ -87,7 +101,9 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 def _script() -> str:
     folder = importlib.resources.files(facts)
     return without_comments(
-        "".join(folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", *TOPICS, *IDENTITY))
+        "".join(
+            folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
+        )
     )
 
 
@@ -168,6 +184,7 @@ class FactsReader(PrintedValues):
             running=frozenset(self.all("running")),
             offline=bool(self.first("offline")),
             docker_engine=docker.read(self),
+            firewall=firewall.read(self),
             network=network.read(self),
             ownership=ownership.read(self),
             ssh=ssh.read(self),

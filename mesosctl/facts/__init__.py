@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
@@ -134,6 +135,7 @@ class Facts:
     offline: bool = False
     """It was installed from a bundle, because it reaches no package source."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
+    firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
     proxy: ProxyFacts = field(default_factory=ProxyFacts)

@@ -380,6 +380,11 @@ INVENTORY = Section(
     ),
     Key("proxy", PROXY, PROXY.doc, common=True),
     Key("selinux", Choice({str(mode): mode for mode in model.SelinuxMode}), "SELinux mode.", common=True),
+    Key(
+        "firewall",
+        Choice({str(mode): mode for mode in model.FirewallMode}),
+        "`managed` opens the cluster's ports where firewalld or ufw is active. It never enables a firewall.",
+    ),
     Key("hosts_file", BOOLEAN, "Write the names of all hosts into /etc/hosts."),
     Key(
         "lost_hosts",

@@ -41,6 +41,12 @@ class Role(StrEnum):
     MONITORING = "monitoring"
 
 
+class FirewallMode(StrEnum):
+    MANAGED = "managed"
+    """The cluster's ports are opened where firewalld or ufw is active."""
+    UNMANAGED = "unmanaged"
+
+
 class SelinuxMode(StrEnum):
     ENFORCING = "enforcing"
     PERMISSIVE = "permissive"
@@ -394,6 +400,7 @@ class Cluster:
     """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
     proxy: Proxy = Proxy()
     selinux: SelinuxMode = SelinuxMode.PERMISSIVE
+    firewall: FirewallMode = FirewallMode.UNMANAGED
     hosts_file: bool = True
     """Write the names of all hosts into /etc/hosts."""
     lost_hosts: tuple[str, ...] = ()

@@ -8,10 +8,12 @@ from dataclasses import dataclass
 from mesosctl import tasks
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
+from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.operations import ensemble, principal
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Stage
+from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.zookeeper import members, tls
 
 CONFIGURE = "configure"
@@ -85,7 +87,34 @@ class MarathonPrincipal(Hook):
         return cluster
 
 
-HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
+class FirewallsOutsideTheLimit(Hook):
+    """A new host cannot join if the servers whose firewalls have to let it in are not part of the run."""
+
+    def __init__(self, run: Run, steps: Sequence[Step], mode: Mode, guarded: bool) -> None:
+        super().__init__(run, steps, mode, guarded)
+        cluster = run.cluster
+        if not (guarded and rules.is_managed(cluster) and any(step.stage.name == CONFIGURE for step in steps)):
+            return
+        new = [host for host in run.alive if not run.facts[host.name].enabled]
+        servers = {host.name: host for role in (Role.ZOOKEEPER, Role.MASTER) for host in cluster.with_role(role)}
+        outside = [host for name, host in servers.items() if name not in run.report.hosts]
+        facts = run.facts_of(outside) if new and outside else {}
+        closed = [
+            name
+            for name in servers
+            if name in facts
+            and facts[name].firewall.added
+            and any(rules.missing_for(host, cluster, servers[name], facts[name]) for host in new)
+        ]
+        if closed:
+            names = ", ".join(host.name for host in new)
+            raise RefusedError(
+                f"the firewall of {', '.join(closed)} does not let in {names} yet",
+                fix=f"add {','.join(closed)} to --limit, or leave --limit out",
+            )
+
+
+HOOKS = (FirewallsOutsideTheLimit, ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 """In the order in which they are called."""
 
 

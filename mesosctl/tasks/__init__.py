@@ -43,7 +43,11 @@ class Stage:
 
 STAGES: tuple[Stage, ...] = (
     Stage("access", "SSH access among the nodes", ("ssh_keys",)),
-    Stage("prepare", "Names, limits, SELinux and proxies", ("lost_hosts", "hosts_file", "limits", "selinux", "proxy")),
+    Stage(
+        "prepare",
+        "Names, firewall, limits, SELinux and proxies",
+        ("lost_hosts", "hosts_file", "firewall", "limits", "selinux", "proxy"),
+    ),
     Stage(
         "packages", "Software", ("docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package")
     ),
@@ -57,6 +61,7 @@ STAGES: tuple[Stage, ...] = (
     Stage("agents", "The agents", ("mesos_agent_service", "mesos_releases"), canary=True),
     Stage("marathons", "Marathon", ("marathon_service",), rolling_role=Role.MARATHON),
     Stage("monitoring", "Monitoring", ("monitoring_service",)),
+    Stage("cleanup", "Obsolete firewall rules", ("firewall_cleanup",)),
 )
 
 
@@ -71,6 +76,8 @@ def stage(name: str) -> Stage:
 MODULES = {
     "docker_repository": "docker.repository",
     "docker": "docker.engine",
+    "firewall": "firewall.opening",
+    "firewall_cleanup": "firewall.closing",
     "marathon": "marathon.configuration",
     "marathon_service": "marathon.service",
     "mesos": "mesos.configuration",

@@ -14,6 +14,9 @@ from mesosctl.tasks.monitoring.settings import Monitoring
 ZOOKEEPER_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
 """Lines of zoo.cfg that open a port, with its purpose."""
 
+TASK_PORTS = "[31000-32000]"
+"""What an agent offers unless its resources say otherwise."""
+
 _MESOS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 _MONITORING = frozenset({Role.MONITORING})
 
@@ -31,6 +34,15 @@ class Port:
     """The service that listens there."""
     callers: frozenset[Role] = frozenset()
     """Roles whose hosts connect to it."""
+    for_users: bool = False
+    """Machines outside the cluster connect to it too."""
+    last: int = 0
+    """The end of a range that begins with `number`."""
+
+    @property
+    def span(self) -> str:
+        """`5050`, or `31000-32000`."""
+        return f"{self.number}-{self.last}" if self.last > self.number else str(self.number)
 
 
 @once_per_cluster
@@ -41,16 +53,31 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             return tuple(_zookeeper(cluster))
         case Role.MASTER:
             path = ("mesos", "master", "port")
-            return (Port(cluster.mesos.master.port, "the master", path, "mesos-master", _MESOS | _MONITORING),)
+            return (
+                Port(
+                    cluster.mesos.master.port, "the master", path, "mesos-master", _MESOS | _MONITORING, for_users=True
+                ),
+            )
         case Role.AGENT:
             path = ("mesos", "agent", "port")
-            return (Port(cluster.mesos.agent.port, "the agent", path, "mesos-agent", _MONITORING | {Role.MASTER}),)
+            return (
+                Port(
+                    cluster.mesos.agent.port,
+                    "the agent",
+                    path,
+                    "mesos-agent",
+                    _MONITORING | {Role.MASTER},
+                    for_users=True,
+                ),
+            )
         case Role.MARATHON:
             number = cluster.marathon.client_port
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
-            return (Port(number, "Marathon", ("marathon", *key), "marathon", _MONITORING),)
+            callers = _MONITORING | {Role.MARATHON}  # followers forward requests to the leader
+            return (Port(number, "Marathon", ("marathon", *key), "marathon", callers, for_users=True),)
         case Role.MONITORING:
-            return (Port(cluster.settings(Monitoring).port, "Prometheus", ("monitoring", "port"), "mesos-prometheus"),)
+            number = cluster.settings(Monitoring).port
+            return (Port(number, "Prometheus", ("monitoring", "port"), "mesos-prometheus", _MONITORING),)
 
 
 def _zookeeper(cluster: Cluster) -> Iterator[Port]:
@@ -82,6 +109,22 @@ def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
         yield Port(number, "the node exporter", path, "mesos-node-exporter", _MONITORING)
 
 
+def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
+    """The ranges that a host's agent offers to tasks. Marathon connects to them for its health checks."""
+    if not host.has(Role.AGENT):
+        return
+    resources = {**cluster.mesos.agent.resources, **host.resources}
+    offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
+    path, callers = ("mesos", "agent", "resources", "ports"), frozenset({Role.MARATHON})
+    for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):
+        yield Port(int(first), "the tasks", path, "", callers, for_users=True, last=int(last))
+
+
+def incoming(cluster: Cluster, host: Host) -> list[Port]:
+    """All ports at which a host may accept connections."""
+    return [*listening(cluster, host), *of_tasks(cluster, host)]
+
+
 def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:
     """The ports of other hosts that this host connects to."""
     return ((other, port) for other, port in _called_by(cluster, host.roles) if other is not host)
@@ -90,4 +133,4 @@ def calls(cluster: Cluster, host: Host) -> Iterator[tuple[Host, Port]]:
 @once_per_cluster
 def _called_by(cluster: Cluster, roles: frozenset[Role]) -> tuple[tuple[Host, Port], ...]:
     """The ports that hosts with these roles connect to. For an agent they are few, however many agents there are."""
-    return tuple((host, port) for host in cluster.hosts for port in listening(cluster, host) if port.callers & roles)
+    return tuple((host, port) for host in cluster.hosts for port in incoming(cluster, host) if port.callers & roles)

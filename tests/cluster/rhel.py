@@ -11,6 +11,7 @@ import os
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -29,10 +30,10 @@ RPMS = "/srv/rpms"
 
 
 @contextmanager
-def rhel_lab(name: str, hosts: int) -> Iterator[Lab]:
+def rhel_lab(name: str, hosts: int, *, firewalld: bool = False) -> Iterator[Lab]:
     """A lab of such hosts, as long as the block runs."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(lifecycle, "ensure", _ensure)
+        patch.setattr(lifecycle, "ensure", partial(_ensure, firewalld=firewalld))
         with temporary_lab(name, hosts, ImageKind.PLAIN) as lab:
             yield lab
 
@@ -49,16 +50,18 @@ def serve(lab: Lab, site: Site, key: str = "docker") -> None:
     (site.folder / "docker/linux/centos/gpg").write_bytes((site.folder / "rpms/keys" / key).read_bytes())
 
 
-def _ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release) -> str:
+def _ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool) -> str:
     """In place of `mesosctl.lab.image.ensure`, and under its lock: the image's name, built where it is missing."""
     plain, baked = (ensure(docker, kind, progress, release) for kind in (ImageKind.PLAIN, ImageKind.BAKED))
     files = [path.read_bytes() for path in sorted(RECIPE.iterdir())]
     digest = hashlib.sha256(b"\0".join([plain.encode(), baked.encode(), *files])).hexdigest()
-    tag = f"{IMAGE}:{digest[:12]}"
-    known = docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", IMAGE).splitlines()
+    name = f"{IMAGE}-firewalld" if firewalld else IMAGE
+    tag = f"{name}:{digest[:12]}"
+    known = docker.run("images", "--format", "{{.Repository}}:{{.Tag}}", name).splitlines()
     if tag in known:
         return tag
     images = [*docker.share_of_cpu(), f"--build-arg=PLAIN={plain}", f"--build-arg=BAKED={baked}"]
+    images += ["--build-arg=FIREWALL=firewalld"] if firewalld else []
     build = docker.command("build", "--network=host", "--force-rm", *images, f"--tag={tag}", str(RECIPE))
     done = subprocess.run(
         build, env={**os.environ, "DOCKER_BUILDKIT": "0"}, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True

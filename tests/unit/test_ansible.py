@@ -123,6 +123,8 @@ def test_the_roles_carry_out_every_chapter_of_bootstrap_in_its_order() -> None:
             text = (ROLES / role / "tasks/main.yml").read_text()
             for chapters in re.findall(r"chapters: \[(.*)\]", text):
                 carried_out += [name for name in chapters.split(", ") if name not in carried_out]
+    assert "chapters: [firewall_cleanup]" in (ROLES / "common/tasks/lost_roles.yml").read_text()  # the last play
+    carried_out.append("firewall_cleanup")
     assert set(carried_out) == {name for stage in tasks.STAGES for name in stage.tasks}
     services = [name for stage in tasks.STAGES[4:] for name in stage.tasks if name != "mesos_releases"]
     assert [name for name in carried_out if name in services] == services

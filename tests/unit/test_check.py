@@ -20,6 +20,7 @@ from mesosctl.engine.deep_facts import data_folders, program
 from mesosctl.engine.gather import FactsReader
 from mesosctl.facts import Facts, ListeningPort, Mount, assumed
 from mesosctl.facts.docker import DockerFacts
+from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
@@ -181,6 +182,7 @@ TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
     ("cgroups", "a1", {"cgroup": ""}, CheckSeverity.ERROR, "no control groups"),
     ("cgroups", "m1", {"cgroup": ""}, CheckSeverity.OK, "not needed"),
     ("cgroups", "a1", {}, CheckSeverity.OK, "v2"),
+    ("firewall", "a1", {"firewall": FirewallFacts(ufw=True)}, CheckSeverity.WARNING, "31000-32000 (the tasks)"),
     ("selinux", "m1", {"selinux": "enforcing"}, CheckSeverity.WARNING, "enforcing, not permissive"),
     ("selinux", "m1", {"selinux": "disabled"}, CheckSeverity.WARNING, "needs a reboot"),
     ("selinux", "m1", {"selinux": "permissive"}, CheckSeverity.OK, "permissive"),
@@ -363,7 +365,7 @@ def test_callers_of_the_ports() -> None:
         (name, number) for name in ("m1", "m2") for number in (2181, 5050)
     }
     assert {port.number for other, port in ports.calls(made, HOSTS[0]) if other.name == "m2"} == {
-        22, 2181, 2888, 3888, 5050,
+        22, 2181, 2888, 3888, 5050, 8080,
     }  # fmt: skip
 
 

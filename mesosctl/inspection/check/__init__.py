@@ -61,6 +61,7 @@ CHECKS: tuple[Check, ...] = (
     Check("address", "The inventory's `address` is one of the host's own."),
     Check("docker-network", "Docker's networks do not hide other hosts or the proxy from an agent."),
     Check("ports", "The ports that the host's roles need are free, or used by the cluster's own services."),
+    Check("firewall", "An active firewalld or ufw has the cluster's rules, or `bootstrap` will add them."),
     Check("node-ports", "The host can connect to the services on the other hosts; no firewall blocks them."),
     Check("proxy", "The declared proxy can be reached, and accepts the login."),
     Check("proxy-override", "No other file takes precedence over the declared proxy."),
@@ -196,7 +197,7 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
 
 
 def _host(view: HostView) -> Iterator[CheckResult]:
-    from mesosctl.inspection.check import addresses, host, mounts, network, proxy
+    from mesosctl.inspection.check import addresses, firewall, host, mounts, network, proxy
 
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
@@ -211,6 +212,7 @@ def _host(view: HostView) -> Iterator[CheckResult]:
     yield from host.findings(view)
     yield from mounts.findings(view)
     yield from addresses.findings(view)
+    yield from firewall.findings(view)
     yield from network.findings(view)
     yield from proxy.findings(view)
     yield from _certificates(view)

@@ -7,7 +7,9 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
 from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.model import Host
 from mesosctl.tasks.common import is_address
+from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.ports import Port, calls, listening
 
 CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
@@ -135,21 +137,44 @@ def _node_ports(view: HostView) -> Iterator[CheckResult]:
         if other.name not in view.everyone:
             continue  # it did not answer us either
         if how in ("silent", "unreachable"):
-            lost.append(f"{other.name}:{port.number}")
+            lost.append((other, port))
         elif how == "refused" and _listens(view.everyone[other.name], port.number):
-            refused.append(f"{other.name}:{port.number}")
+            refused.append((other, port))
+    unopened = _opened_by_bootstrap(view, [*lost, *refused])
+    lost, refused = ([call for call in blocked if call not in unopened] for blocked in (lost, refused))
     if lost:
         yield view.error(
-            "node-ports", f"no connection to {_several(lost)}", "open these ports between the hosts in their firewalls"
+            "node-ports", f"no connection to {_all(lost)}", "open these ports between the hosts in their firewalls"
         )
     if refused:
         yield view.error(
             "node-ports",
-            f"{_several(refused)} refused, although a program listens on the port",
+            f"{_all(refused)} refused, although a program listens on the port",
             "open the ports in that host's firewall, or make the service listen on the host's address",
         )
     if not lost and not refused:
-        yield view.ok("node-ports", f"{reached} connections to what listens on other hosts")
+        later = f"; bootstrap will open {len(unopened)} more" if unopened else ""
+        yield view.ok("node-ports", f"{reached} connections to what listens on other hosts{later}")
+
+
+def _opened_by_bootstrap(view: HostView, blocked: list[tuple[Host, Port]]) -> list[tuple[Host, Port]]:
+    """The blocked ports for which a managed firewall does not have its rule yet."""
+    spans: dict[str, set[str]] = {}
+    for other, _ in blocked:
+        if other.name not in spans:
+            facts = view.everyone[other.name]
+            spans[other.name] = {rule.ports for rule in rules.missing_for(view.host, view.cluster, other, facts)}
+    return [(other, port) for other, port in blocked if port.span in spans[other.name]]
+
+
+def _all(blocked: list[tuple[Host, Port]]) -> str:
+    """A complete list, because the operator opens exactly these ports. A port of many hosts is named once."""
+    hosts: dict[str, list[str]] = {}
+    for other, port in blocked:
+        hosts.setdefault(port.span, []).append(other.name)
+    single = [f"{other.name}:{port.span}" for other, port in blocked if len(hosts[port.span]) <= 2]
+    shared = [f"port {span} of {', '.join(names)}" for span, names in hosts.items() if len(names) > 2]
+    return "; ".join(filter(None, [", ".join(single), *shared]))
 
 
 def _listens(facts: Facts, port: int) -> bool:

@@ -1,6 +1,6 @@
 ---
-- name: Write host names, and raise the limits
+- name: Write host names, open the firewall, and raise the limits
   mesosctl_chapters:
     inventory: "{{ common_inventory }}"
-    chapters: [lost_hosts, hosts_file, limits]
+    chapters: [lost_hosts, hosts_file, firewall, limits]
     step_timeout: "{{ common_step_timeout }}"

@@ -14,6 +14,9 @@ FROM $PLAIN
 COPY --from=packages /var/lib/apt/lists /var/lib/apt/lists
 RUN DEBIAN_FRONTEND=noninteractive apt-get install --yes \
 	-o Dpkg::Options::=--force-unsafe-io --no-install-recommends dnf gawk gpg rpm selinux-utils
+ARG FIREWALL=
+RUN [ -z "$FIREWALL" ] || { DEBIAN_FRONTEND=noninteractive apt-get install --yes \
+	-o Dpkg::Options::=--force-unsafe-io --no-install-recommends $FIREWALL && systemctl enable $FIREWALL; }
 COPY --from=packages /rpms /srv/rpms
 COPY disguise.sh /
 RUN sh /disguise.sh && rm /disguise.sh

@@ -1,0 +1,33 @@
+"""The check of a host's own firewall."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.tasks import ports
+from mesosctl.tasks.firewall import opening, rules
+
+
+def findings(view: HostView) -> Iterator[CheckResult]:
+    cluster, host, facts = view.cluster, view.host, view.facts
+    active = facts.firewall.active
+    if not active:
+        yield view.ok("firewall", "neither firewalld nor ufw is active")
+    elif not rules.is_managed(cluster):
+        needed = ", ".join(
+            f"{port.span} ({port.what})" for port in ports.incoming(cluster, host) if port.callers or port.for_users
+        )
+        yield view.warning(
+            "firewall",
+            f"{active} is active and not managed; this host needs the TCP ports {needed}",
+            "open them yourself, or add `firewall: managed` to the inventory and run mesosctl bootstrap",
+        )
+    elif problems := opening.problems(cluster, host, facts):
+        yield from (view.error("firewall", problem, fix) for problem, fix in problems)
+    elif missing := rules.missing(cluster, host, facts):
+        message = f"{active}: bootstrap will open {rules.summary(missing)}"
+        # On an installed host, something that runs may be cut off already.
+        yield view.warning("firewall", message, "mesosctl bootstrap") if facts.enabled else view.ok("firewall", message)
+    else:
+        yield view.ok("firewall", f"{active} has the cluster's rules")
