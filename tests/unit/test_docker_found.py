@@ -83,6 +83,8 @@ def test_the_client_comes_along(system: str, version: str, separate: bool, clien
     ("kernel", "package"),
     [
         ("6.12.0-124.8.1.el10_1.x86_64", ["kernel-modules-extra-6.12.0-124.8.1.el10_1"]),
+        ("6.12.0-124.8.1.el10_1.x86_64+rt", ["kernel-rt-modules-extra-6.12.0-124.8.1.el10_1"]),
+        ("6.12.0-100.28.2.el10uek.x86_64", ["kernel-uek-modules-extra-6.12.0-100.28.2.el10uek"]),
         ("5.14.0-611.5.1.el9_7.x86_64", []),
         ("6.17.1-300.fc43.x86_64", []),
     ],

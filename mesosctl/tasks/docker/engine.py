@@ -61,6 +61,10 @@ def _client_is_separate(facts: Facts) -> bool:
 
 def _kernel_modules(facts: Facts) -> tuple[str, ...]:
     """From RHEL 10 on, the iptables module addrtype, which dockerd needs, is in a separate package for each kernel."""
-    kernel = facts.kernel.removesuffix(f".{facts.architecture}")
-    found = re.search(r"\.el(\d+)", kernel)
-    return (f"kernel-modules-extra-{kernel}",) if found and int(found[1]) >= 10 else ()
+    kernel, _, variant = facts.kernel.partition(f".{facts.architecture}")
+    variant = variant.lstrip("+.")  # such as 64k, rt or debug
+    release = re.search(r"\.el(\d+)(uek)?", kernel)
+    if not release or int(release[1]) < 10:
+        return ()
+    flavour = f"uek{variant}" if release[2] else variant  # Oracle's own kernel
+    return ("-".join(filter(None, ("kernel", flavour, "modules-extra", kernel))),)
