@@ -28,6 +28,8 @@ from mesosctl.model.distribution import Platform
 
 DIRECT = ("aiohttp", "cryptography", "kazoo", "msgspec", "protobuf")
 """Packages that the runtime imports."""
+ARCHITECTURES = ("x86_64", "aarch64")
+"""Those for which all of them are published as wheels."""
 
 _NOT_NEEDED = {".c", ".cpp", ".h", ".pxd", ".pxi", ".pyc", ".pyi", ".pyx"}
 _OF_THE_INSTALLATION = {"INSTALLER", "RECORD", "REQUESTED", "direct_url.json"}
@@ -169,6 +171,13 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str]) -> None:
         said = (done.stderr.strip() or "pip failed") if done.returncode else ""
     except (OSError, subprocess.TimeoutExpired) as error:
         said = str(error)
+    if said and wanted.architecture not in ARCHITECTURES:
+        raise MesosctlError(
+            f"the runtime supports {' and '.join(ARCHITECTURES)}; not all of its packages are published for "
+            f"{wanted.architecture}:\n{said}",
+            fix=f"run mesosctl on a {wanted.architecture} machine with Python {version}, where pip builds them; or set "
+            "distribution to a build of Apache Mesos",
+        )
     if said:
         raise MesosctlError(
             f"the runtime's packages for Python {version} on {wanted.architecture} ({wanted.libc}) cannot be "
