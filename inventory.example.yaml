@@ -151,7 +151,7 @@ volume_retention: null
 
 # Limits of the services.
 limits:
-  # Open files. (1-1000000000)
+  # Open files; on Docker 29 and later also of the bundled runtime's containers. (1-1000000000)
   nofile: 65536
   # Processes. (1-1000000000)
   nproc: 32768

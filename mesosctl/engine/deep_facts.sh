@@ -65,10 +65,19 @@ sources() {
 	fi | awk -F/ '!seen[$3]++'
 }
 
+# docker_folders CONFIG: where the engine keeps its data, a line each. A new installation of Docker 29 leaves its images
+# to containerd, whose settings are in CONFIG; an engine that does not answer may be or become one.
+docker_folders() {
+	_info=$(timeout 5 docker info --format '{{.DockerRootDir}}|{{.DriverStatus}}' 2>/dev/null)
+	_data=${_info%%|*}
+	echo "${_data:-/var/lib/docker}"
+	case $_info in "" | "|"* | *io.containerd.snapshotter*) ;; *) return 0 ;; esac
+	_data=$(sed -n -e '/^[[:blank:]]*\[/q' -e "s/^[[:blank:]]*root *= *[\"']\([^\"']*\).*/\1/p" "$1" 2>/dev/null)
+	echo "${_data:-/var/lib/containerd}"
+}
+
 if [ "$docker" = 1 ]; then
-	_data=$(timeout 5 docker info --format '{{.DockerRootDir}}' 2>/dev/null)
-	data_folders="$data_folders
-${_data:-/var/lib/docker}"
+	data_folders="$data_folders$nl$(docker_folders /etc/containerd/config.toml)"
 fi
 printf '%s\n' "$data_folders" | room
 printf '%s\n' /etc /usr /usr/local /opt "$data_folders" | while read -r _directory; do

@@ -101,7 +101,7 @@ HOST = Section(
 LIMITS = Section(
     model.Limits,
     "Limits of the services.",
-    Key("nofile", COUNT, "Open files."),
+    Key("nofile", COUNT, "Open files; on Docker 29 and later also of the bundled runtime's containers."),
     Key("nproc", COUNT, "Processes."),
 )
 

@@ -36,29 +36,39 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
     """
     if _docker("image", "inspect", name) and (error := _docker("pull", "--platform", f"linux/{architecture}", name)):
         raise MesosctlError(f"cannot be pulled: {error}", where=name, fix="check its name, and docker login")
-    its, _, layers = _inspect(name, "{{.Architecture}} " + LAYERS).partition(" ")
-    if its != architecture:
-        raise MesosctlError(
-            f"is for {its}, and the hosts are {architecture}",
-            where=name,
-            fix=f"docker pull --platform linux/{architecture} {name}",
-        )
+    selection, layers = _variant(name, architecture)
     file = re.sub(r"[^A-Za-z0-9._-]", "_", name) + ".tar.gz"
     path = folder / file
     partial = path.with_suffix(".partial")
-    with subprocess.Popen(["docker", "save", name], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(["docker", "save", *selection], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout
         with partial.open("wb") as raw, gzip.GzipFile("", "wb", 3, raw, 0) as packed:
             shutil.copyfileobj(process.stdout, packed, 1 << 20)
     if process.returncode:
-        raise MesosctlError("cannot be saved", where=name, fix=f"see why: docker save {name} >/dev/null")
+        raise MesosctlError("cannot be saved", where=name, fix=f"see why: docker save {' '.join(selection)} >/dev/null")
     partial.replace(path)
     return BundledImage(name, f"images/{file}", layers), path
 
 
-def _inspect(name: str, form: str) -> str:
-    done = subprocess.run(["docker", "image", "inspect", "--format", form, name], capture_output=True, text=True)
-    return done.stdout.strip()
+def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:
+    """The arguments of docker that select an image for an architecture, and its LAYERS. Raises MesosctlError.
+
+    With containerd's image store, the default of Docker 29, one name has several variants, and by itself means that of
+    this machine. Older engines have only one, and do not know `--platform`.
+    """
+    platform = ("--platform", f"linux/{architecture}")
+    present = ""
+    for selection in ((name,), (*platform, name)):
+        command = ["docker", "image", "inspect", "--format", "{{.Architecture}} " + LAYERS, *selection]
+        built_for, _, layers = subprocess.run(command, capture_output=True, text=True).stdout.strip().partition(" ")
+        if built_for == architecture:
+            return selection, layers
+        present = present or built_for
+    raise MesosctlError(
+        f"is for {present or 'another architecture'}, and the hosts are {architecture}",
+        where=name,
+        fix=f"docker pull {' '.join(platform)} {name}",
+    )
 
 
 def _docker(*arguments: str) -> str:

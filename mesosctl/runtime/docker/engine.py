@@ -15,6 +15,8 @@ from urllib.parse import quote
 
 import aiohttp
 
+from mesosctl.runtime.docker import open_files
+
 Json = dict[str, Any]
 
 STDOUT, STDERR = 1, 2
@@ -44,6 +46,7 @@ class Engine:
         self._session = aiohttp.ClientSession(connector=connector, timeout=aiohttp.ClientTimeout(total=None))
         self._version: tuple[int, int] | None = None
         """The version of the API; None before the first call."""
+        self._limits_files = False
 
     async def close(self) -> None:
         await self._session.close()
@@ -53,6 +56,7 @@ class Engine:
         async with self._send("GET", "/_ping") as answer:
             found = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
         self._version = min(NEWEST, (int(found[1]), int(found[2]))) if found else NEWEST
+        self._limits_files = found is not None and (int(found[1]), int(found[2])) >= open_files.LOWERED_SINCE
 
     # Images
 
@@ -78,6 +82,8 @@ class Engine:
             await self.ping()
         if "MacAddress" in body and self._version and self._version >= _MAC_OF_NETWORKS:
             body = _with_mac_of_network(body)
+        if self._limits_files:
+            body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
 
     async def start(self, name: str) -> None:
