@@ -165,6 +165,7 @@ TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
     ("names", "m1", {"names": {"m1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.ERROR, "m1 no longer"),
     ("names", "m1", {"names": {"a1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.OK, "not resolve yet"),
     ("os", "m1", {"family": "", "os_id": "arch"}, CheckSeverity.ERROR, "arch"),
+    ("os", "m1", {"os_id": "centos", "os_version": "7"}, CheckSeverity.WARNING, "mirrors"),
     ("os", "m1", {"package_manager": ""}, CheckSeverity.ERROR, "no apt, dnf or yum"),
     ("python", "a1", {"pythons": ()}, CheckSeverity.WARNING, "no python3.11 yet"),
     ("python", "a1", {"os_version": "11", "pythons": (("/usr/bin/python3.9", "3.9.2"),)}, CheckSeverity.ERROR, "3.9.2"),

@@ -93,6 +93,16 @@ def test_a_host_without_python_is_refused() -> None:
     assert safety_checks.refusals(CLUSTER, {"a": REDHAT}) == []
 
 
+@pytest.mark.parametrize(
+    ("kernel", "ids"),
+    [("3.10.0-1160.el7.x86_64", ["mesos-kernel"]), ("4.9.0", ["mesos-kernel"]), ("4.18.0-553.el8_10", []), ("", [])],
+)
+def test_the_bundled_agent_is_refused_on_an_old_kernel(kernel: str, ids: list[str]) -> None:
+    facts = {"a": replace(DEBIAN, kernel=kernel)}
+    assert [refusal.id for refusal in safety_checks.refusals(CLUSTER, facts)] == ids
+    assert safety_checks.refusals(replace(CLUSTER, distribution="preinstalled"), facts) == []
+
+
 class Prefix:
     """A prefix and releases in a folder of the test's, and the chapter's own command on them."""
 

@@ -50,6 +50,12 @@ def _os(view: HostView) -> CheckResult:
         )
     if not facts.package_manager:
         return view.error("os", f"{name} has no apt, dnf or yum", "install the package manager of the distribution")
+    if (facts.os_id, facts.os_version.partition(".")[0]) == ("centos", "7"):
+        return view.warning(
+            "os",
+            f"{name} gets no more updates, and the mirrors in its stock repository files are gone",
+            "if packages cannot be downloaded, set baseurl in /etc/yum.repos.d to CentOS's vault or a copy of it",
+        )
     return view.ok("os", f"{name}, {facts.package_manager}, {facts.init}, {facts.architecture}")
 
 

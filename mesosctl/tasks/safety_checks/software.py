@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
@@ -12,10 +13,13 @@ from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
+OLDEST_KERNEL = 4, 12
+"""For the bundled agent, which reads /proc/thread-self (Linux 3.17) and /proc/PID/ns/pid_for_children (4.12)."""
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     yield from _without_program(cluster, facts)
+    yield from _old_kernels(cluster, facts)
     for host in cluster.hosts:
         its = facts.get(host.name)
         if not its:
@@ -51,6 +55,24 @@ def _pinned_replaces_server(cluster: Cluster, facts: Facts) -> bool:
     is_pinned = not cluster.zookeeper.tarball and package.release(cluster, facts) is not None
     is_foreign = facts.zookeeper.config != "absent" and not facts.zookeeper.ours
     return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
+
+
+def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    """It may be accepted, because vendors port features back to older kernels."""
+    for host in cluster.with_role(Role.AGENT):
+        if host.name not in facts or not runs_bundled(cluster, host, facts[host.name]):
+            continue
+        kernel = facts[host.name].kernel
+        if (match := re.match(r"(\d+)\.(\d+)", kernel)) and (int(match[1]), int(match[2])) < OLDEST_KERNEL:
+            yield Refusal(
+                "mesos-kernel",
+                host.name,
+                f"the bundled agent needs Linux {OLDEST_KERNEL[0]}.{OLDEST_KERNEL[1]} or newer to run tasks, and the "
+                f"host has {kernel}",
+                "boot a newer kernel, give the role agent to another host, or set `distribution` to a build of Apache "
+                "Mesos",
+                may_be_accepted=True,
+            )
 
 
 def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
