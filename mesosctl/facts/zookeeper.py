@@ -91,6 +91,8 @@ class ZooKeeperFacts:
     size_mb: int = 0
     """Size of the data, if the inventory names other directories for them."""
     processes: tuple[ZooKeeperProcess, ...] = ()
+    without_snapshot: frozenset[str] = frozenset()
+    """Directories whose `version-2` has neither a snapshot nor the note that it needs none."""
 
     @property
     def data_dir(self) -> str:
@@ -107,6 +109,11 @@ class ZooKeeperFacts:
         named = self.settings.get("dataLogDir", self.data_dir).rstrip("/")
         left = self.directory(self.data_dir).logs and not self.directory(named).logs
         return self.data_dir if left else named
+
+    @property
+    def lacks_snapshot(self) -> bool:
+        """Whether the server has a transaction log, but no snapshot to apply it to."""
+        return self.data_dir in self.without_snapshot and self.directory(self.log_dir).logs
 
     @property
     def serves(self) -> bool:
@@ -157,6 +164,7 @@ def read(answer: PrintedValues) -> ZooKeeperFacts:
         moved={(path, text.split(" ")[0]): text.partition(" ")[2] for path, text in answer.pairs("zookeeper_moved")},
         size_mb=int(answer.first("zookeeper_size") or 0),
         processes=tuple(_process(text) for text in answer.all("zookeeper_process")),
+        without_snapshot=frozenset(answer.all("zookeeper_no_snapshot")),
     )
 
 

@@ -81,16 +81,20 @@ zk_unread() {
 # megabytes on its file system. A directory that is missing tells of its nearest parent, with ID `-`. Files that a move
 # has brought (see tasks/zookeeper/move.sh) are reported as `PATH KIND FROM`.
 zk_directory() {
-	_snapshots=0 _logs=0 _commits=0 _myid=''
+	_snapshots=0 _logs=0 _commits=0 _myid='' _base=''
 	for _file in "$1"/version-2/*; do
 		case ${_file##*/} in
 		"*") [ ! -d "$1/version-2" ] || _snapshots=1 ;;
 		log.*) _logs=1 _commits=1 ;;
-		snapshot.0) _snapshots=1 ;;
-		snapshot.*) _snapshots=1 _commits=1 ;;
+		snapshot.0) _snapshots=1 _base=1 ;;
+		snapshot.*) _snapshots=1 _commits=1 _base=1 ;;
 		*) _snapshots=1 ;;
 		esac
 	done
+	# the note is that of tasks/zookeeper/snapshots.py
+	if [ -z "$_base" ] && [ -d "$1/version-2" ] && [ ! -e "$1/version-2/.mesosctl-log-is-complete" ]; then
+		tell zookeeper_no_snapshot "$1"
+	fi
 	[ ! -f "$1/myid" ] || read -r _myid <"$1/myid" || :
 	case $_myid in *[!0-9]*) _myid= ;; esac
 	_there=$1

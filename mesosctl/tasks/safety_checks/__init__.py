@@ -23,6 +23,7 @@ from mesosctl.tasks.safety_checks import (
     zookeeper_members,
     zookeeper_split,
     zookeeper_state,
+    zookeeper_versions,
 )
 from mesosctl.tasks.zookeeper import members
 
@@ -36,6 +37,7 @@ CHECKS = (
     zookeeper,
     zookeeper_members,
     zookeeper_state,
+    zookeeper_versions,
     distribution,
     mesos,
     agents,

@@ -16,7 +16,7 @@ from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.tasks.common import bracketed
 from mesosctl.tasks.zookeeper import place as zookeeper_place
-from mesosctl.tasks.zookeeper import tls
+from mesosctl.tasks.zookeeper import snapshots, tls
 from mesosctl.tasks.zookeeper.package import class_path
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 from mesosctl.templates import render
@@ -98,6 +98,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         Account(name=zookeeper.user, home=zookeeper.data_dir),
         *(folder(path) for path in dict.fromkeys(folders)),
+        *snapshots.resources(facts),
         *tls.files(cluster, host),
         *_zoo_cfgs(cluster, facts, present),
         *(tls.removed(facts) if tls.phase_of(cluster) is TlsPhase.OFF else ()),

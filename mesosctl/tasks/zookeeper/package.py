@@ -56,11 +56,11 @@ def class_path(cluster: Cluster, facts: Facts) -> str:
     """Java's class path: the configuration (for logging), then the server.
 
     Debian's jar names its own dependencies, but no logging back end: Debian 12 has log4j's, later releases have
-    logback's. Nor does it name all parts of Netty that TLS needs.
+    logback's. Nor does it name all parts of Netty that TLS needs, or, in 3.4, the logging API.
     """
     if release(cluster, facts):
         return f"/etc/zookeeper/conf:{HOME}/lib/*:{HOME}/*"
-    jars = ["zookeeper", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
+    jars = ["zookeeper", "slf4j-api", "slf4j-log4j12", "log4j-1.2", "logback-classic", "logback-core"]
     if tls.phase_of(cluster) is not TlsPhase.OFF:
         jars += TLS_JARS
     return ":".join(["/etc/zookeeper/conf", *(f"/usr/share/java/{jar}.jar" for jar in jars)])

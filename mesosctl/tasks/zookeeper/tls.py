@@ -7,7 +7,6 @@ The client port accepts plain connections in every phase: libmesos has no TLS fo
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from dataclasses import replace
 from statistics import median_low
@@ -16,14 +15,13 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.tasks.zookeeper import versions
 
 KEYSTORE = f"{CONF}/keystore.pem"
 TRUSTSTORE = f"{CONF}/truststore.pem"
 CLIENT_VARIABLE = "LIBPROCESS_SSL_ZOOKEEPER"
 OLDEST = "3.5.7"
 """The first release whose client port accepts both TLS and plain connections."""
-PACKAGED_SINCE = {"debian": 12, "ubuntu": 23}
-"""The first release of each system whose package is not ZooKeeper 3.4."""
 
 _COMMON = {
     "serverCnxnFactory": "org.apache.zookeeper.server.NettyServerCnxnFactory",
@@ -93,18 +91,15 @@ def own_settings(cluster: Cluster) -> list[str]:
 
 def is_too_old(version: str) -> bool:
     """Whether this release of ZooKeeper cannot be set up for TLS; False if the version is unknown."""
-    return () < _numbers(version) < _numbers(OLDEST)
+    return () < versions.numbers(version) < versions.numbers(OLDEST)
 
 
 def old_version(cluster: Cluster, facts: Mapping[str, Facts]) -> str:
     """The version of a server, running or to be installed, that is too old for TLS; "" if none is known to be."""
-    tarball = cluster.zookeeper.tarball
-    versions = re.findall(r"zookeeper-(3\.\d+\.\d+)", tarball.location.rpartition("/")[2]) if tarball else []
-    for host in cluster.with_role(Role.ZOOKEEPER):
-        if its := facts.get(host.name):
-            has_old_package = not tarball and () < _numbers(its.os_version) < (PACKAGED_SINCE.get(its.os_id, 0),)
-            versions.append(its.zookeeper.version or ("3.4" if has_old_package else ""))
-    return next(filter(is_too_old, versions), "")
+    known = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
+    releases = [versions.of_tarball(cluster)]
+    releases += [host.zookeeper.version or versions.declared(cluster, host) for host in known]
+    return next(filter(is_too_old, releases), "")
 
 
 def phase_of(cluster: Cluster) -> TlsPhase:
@@ -156,7 +151,3 @@ def configured(server: ZooKeeperFacts) -> TlsPhase:
 
 def _goal(cluster: Cluster) -> TlsPhase:
     return TlsPhase.REQUIRED if is_declared(cluster) else TlsPhase.OFF
-
-
-def _numbers(version: str) -> tuple[int, ...]:
-    return tuple(int(number) for number in re.findall(r"\d+", version))

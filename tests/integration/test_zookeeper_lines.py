@@ -1,0 +1,185 @@
+"""Each release line of ZooKeeper that can be had here runs with the files and the readiness probe of mesosctl.
+
+The servers listen on loopback. Their files are the rendered ones, moved to a folder of the test. A package's jars name
+each other by absolute paths, so each server sees them at /usr/share/java, in its own mount namespace.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from kazoo.client import KazooClient
+
+from mesosctl.facts import Facts, assumed
+from mesosctl.facts import zookeeper as zookeeper_facts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster, Host
+from mesosctl.model.distribution import Tarball
+from mesosctl.resources.types import File, Service
+from mesosctl.tasks.safety_checks import zookeeper_versions
+from mesosctl.tasks.zookeeper import configuration, package, service, snapshots, tls
+from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
+from tests.ports import free_port
+from tests.unit.test_facts_zookeeper import FUNCTIONS
+
+pytestmark = pytest.mark.slow
+
+INVENTORY = """\
+name: zookeeper-lines
+secure: true
+zookeeper: {{client_port: {}, peer_port: {}, election_port: {}, heap: 128}}
+hosts:
+  z1: {{address: 127.0.0.1, roles: [zookeeper, master, agent], zookeeper_id: 1}}
+  z2: {{address: 127.0.0.2, roles: [zookeeper], zookeeper_id: 2}}
+  z3: {{address: 127.0.0.3, roles: [zookeeper], zookeeper_id: 3}}
+"""
+SECONDS = 240
+TRUST = "snapshot.trust.empty=true"
+
+
+class Server:
+    def __init__(self, cluster: Cluster, host: Host, folder: Path) -> None:
+        self.host, self.folder = host, folder
+        self.data = folder / "data"
+        settings = {"clientPortAddress": host.address}
+        zookeeper = replace(cluster.zookeeper, data_dir=str(self.data), log_dir=str(folder), settings=settings)
+        self.cluster = replace(cluster, zookeeper=zookeeper)
+        self.process: subprocess.Popen[bytes] | None = None
+        self.data.mkdir(parents=True)
+
+    def start(self, line: str, *, with_tls: bool) -> None:
+        tarball = None if line in DEBIAN else Tarball(f"apache-zookeeper-{line}.tar.gz", "")
+        self.cluster = replace(self.cluster, zookeeper=replace(self.cluster.zookeeper, tarball=tarball, tls=with_tls))
+        for resource in configuration.resources(self.cluster, self.host, assumed("debian")):
+            if isinstance(resource, File):
+                path = self.data if resource.path.endswith("/myid") else self.folder
+                (path / Path(resource.path).name).write_text(self._moved(resource.content))
+        launcher = self.folder / "zookeeper-server"
+        launcher.write_text(launcher.read_text().replace(f"{package.HOME}/lib", "/usr/share/java"))
+        script = 'mount --bind "$0" /usr/share/java && JVMFLAGS=-XX:TieredStopAtLevel=1 exec sh "$1"'
+        command = ["unshare", "--mount", "sh", "-c", script, jars(line), launcher]
+        with (self.folder / "output").open("w") as output:
+            self.process = subprocess.Popen(command, stdout=output, stderr=output)
+
+    def stop(self) -> None:
+        if self.process:
+            self.process.terminate()
+            self.process.wait()
+
+    def wait_until_ready(self) -> None:
+        [unit] = service.resources(self.cluster, self.host, assumed("debian"))
+        assert isinstance(unit, Service)
+        assert self.process
+        end = time.monotonic() + SECONDS
+        while self.sh(unit.ready).returncode:
+            assert self.process.poll() is None, self.log()
+            assert time.monotonic() < end, self.log()
+            time.sleep(0.5)
+
+    def log(self) -> str:
+        return "".join(
+            path.read_text()[-3000:] for path in (*self.folder.glob("zookeeper.log"), self.folder / "output")
+        )
+
+    def command_line(self) -> str:
+        assert self.process
+        return Path(f"/proc/{self.process.pid}/cmdline").read_text()
+
+    def facts(self) -> Facts:
+        script = f"""tell() {{ echo "n $*"; }}\nnl='\n'\n{FUNCTIONS}
+            zk_read {self.folder}/zoo.cfg; tell zookeeper_config read ours; tell zookeeper_setting dataDir "$_data"
+            tell zookeeper_answer "$(zk_answer)"; zk_directory "$_data"
+        """
+        answer = PrintedValues("n")
+        for line in self.sh(script).stdout.splitlines():
+            answer.line(line)
+        return replace(assumed("debian"), zookeeper=zookeeper_facts.read(answer))
+
+    def sh(self, script: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(["sh", "-c", self._moved(script)], capture_output=True, text=True)
+
+    @contextmanager
+    def client(self) -> Iterator[KazooClient]:
+        client = KazooClient(f"{self.host.address}:{self.cluster.zookeeper.client_port}", timeout=40)
+        client.start(SECONDS)
+        try:
+            yield client
+        finally:
+            client.stop()
+            client.close()
+
+    def _moved(self, text: str) -> str:
+        return text.replace(zookeeper_facts.CONF, str(self.folder))
+
+
+@pytest.fixture
+def servers(tmp_path: Path, state_home: Path) -> Iterator[list[Server]]:
+    (tmp_path / "inventory.yaml").write_text(INVENTORY.format(free_port(""), free_port(""), free_port("")))
+    cluster = load_inventory(tmp_path / "inventory.yaml")
+    ensemble = [Server(cluster, host, tmp_path / host.name) for host in cluster.hosts]
+    yield ensemble
+    for server in ensemble:
+        server.stop()
+
+
+def start_and_write(servers: list[Server], line: str) -> None:
+    for server in servers:
+        server.start(line, with_tls=not tls.is_too_old(line))
+    for server in servers:
+        server.wait_until_ready()
+    with servers[0].client() as client:
+        client.create("/mesos/log/replicas/1", b"kept", makepath=True)  # enough nodes for the probe to open a session
+
+
+@pytest.mark.parametrize("line", LINES)
+def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server]) -> None:
+    start_and_write(servers, line)
+    for server in servers:
+        with server.client() as client:
+            client.sync("/")
+            assert client.get("/mesos/log/replicas/1")[0] == b"kept"
+        probe = f"_srvr=$({service.srvr(server.cluster)}); ! {service.refuses_sessions(server.cluster, '_srvr')}"
+        before = server.sh(service.srvr(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
+        assert server.sh(probe).returncode == 0
+        after = server.sh(service.srvr(server.cluster)).stdout.partition("Zxid: ")[2].split()[0]
+        assert int(after, 16) > int(before, 16), "the probe's session is a transaction"
+        assert server.facts().zookeeper.version.startswith(f"{line}.")
+        assert (server.folder / "zookeeper.log").stat().st_size, server.log()
+
+
+def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: list[Server]) -> None:
+    start_and_write(servers, "3.4")
+    server = next(server for server in servers if server.facts().zookeeper.lacks_snapshot)
+
+    server.stop()
+    [refusal] = zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()})
+    assert refusal.id == "zookeeper-snapshot"
+    server.start("3.9", with_tls=False)
+    with pytest.raises(AssertionError, match="No snapshot found"):
+        server.wait_until_ready()
+
+    server.start("3.4", with_tls=False)
+    server.wait_until_ready()
+    assert not list(zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()}))
+    [note] = snapshots.resources(server.facts())
+    assert server.sh(f"! {note.check} && {note.apply} && {note.check}").returncode == 0
+    server.stop()
+    assert not list(zookeeper_versions.refusals(server.cluster, {server.host.name: server.facts()}))
+    server.start("3.9", with_tls=False)
+    server.wait_until_ready()
+    assert TRUST in server.command_line()
+
+    server.stop()
+    server.start("3.9", with_tls=False)
+    server.wait_until_ready()
+    assert TRUST not in server.command_line()
+    assert not (server.data / snapshots.NOTE).exists()
+    with server.client() as client:
+        assert client.get("/mesos/log/replicas/1")[0] == b"kept"
