@@ -8,6 +8,7 @@ Certificates and their names are always verified.
 from __future__ import annotations
 
 import base64
+import errno
 import http.client
 import json
 import socket
@@ -21,6 +22,8 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.transport import TransportError
+
+_FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
 
 CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 60.0
@@ -208,8 +211,7 @@ class HttpServer:
                 fix="use --ca-file for its authority's certificate, and the host name that its certificate contains",
             )
         if isinstance(error, TimeoutError):
-            fix = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
-            return TransportError("timeout", "does not answer in time", host=self.name, fix=fix)
+            return TransportError("timeout", "does not answer in time", host=self.name, fix=_FIREWALL)
         if isinstance(error, socket.gaierror):
             return TransportError("unresolvable", f"the name does not resolve ({error.strerror})", host=self.name)
         if isinstance(error, ConnectionRefusedError):
@@ -223,7 +225,10 @@ class HttpServer:
             return TransportError("connection-lost", f"uses another protocol ({_text(error)})", host=self.name, fix=fix)
         if isinstance(error, ConnectionError | http.client.HTTPException):
             return TransportError("connection-lost", f"ended the connection ({_text(error)})", host=self.name)
-        return TransportError("unreachable", f"cannot be reached ({_text(error)})", host=self.name)
+        # firewalld's rejection arrives as "No route to host", and over IPv6 as "Permission denied"
+        is_rejected = isinstance(error, OSError) and error.errno in (errno.EHOSTUNREACH, errno.EACCES)
+        hint = _FIREWALL if is_rejected else None
+        return TransportError("unreachable", f"cannot be reached ({_text(error)})", host=self.name, fix=hint)
 
 
 def _direct(host: str, port: int) -> socket.socket:

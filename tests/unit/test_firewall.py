@@ -2,16 +2,21 @@
 
 from __future__ import annotations
 
+import errno
 import re
 import shutil
 import subprocess
+from contextlib import nullcontext
 from dataclasses import replace
 from importlib.resources import files
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from mesosctl import tasks
+from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts, assumed, firewall
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.firewall import FirewallRule
@@ -19,9 +24,12 @@ from mesosctl.inspection.check import CheckSeverity, findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.operations.hooks import FirewallsOutsideTheLimit
+from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import closing, edit, opening, rules
+from mesosctl.transport.http import HttpServer
 
 INVENTORY = """\
 name: c
@@ -196,3 +204,24 @@ def test_check_lists_all_blocked_ports_unless_bootstrap_will_open_them(mode: Fir
             "no connection to m2:22, m2:2181, m2:2888, m2:3888, m2:5050, m2:8080, a1:22, a1:5051, a1:31000-32000"
         )
         assert "firewall: managed" in results["firewall"].fix
+
+
+@pytest.mark.parametrize("is_let_in", [False, True])
+def test_a_new_host_needs_the_firewalls_outside_the_limit(is_let_in: bool) -> None:
+    cluster, new = cluster_of(), "10.0.0.3"
+    lines = [f"ufw_rule allow tcp 5050 {anybody} any {anybody} in" for anybody in ("0.0.0.0/0", "::/0")]
+    lines += [f"ufw_rule allow tcp 2181 0.0.0.0/0 any {new} in"] * is_let_in
+    run = Mock(cluster=cluster, alive=[cluster.host("a1")], facts={"a1": facts_of()})
+    run.report.hosts = {"a1": None}
+    run.facts_of.return_value = {"m1": facts_of(*UFW, "firewall_added ufw - 5050 ::/0", *lines), "m2": facts_of()}
+    steps = [Step(tasks.stage("configure"), lambda cluster, host, facts: [])]
+    with nullcontext() if is_let_in else pytest.raises(RefusedError, match="firewall of m1 does not let in a1"):
+        FirewallsOutsideTheLimit(run, steps, APPLY, guarded=True)
+    run.facts_of.assert_called_once_with([cluster.host("m1"), cluster.host("m2")])
+
+
+def test_a_rejected_request_suggests_ssh() -> None:
+    server = HttpServer("http://127.0.0.1:1", dial=Mock(side_effect=OSError(errno.EHOSTUNREACH, "No route to host")))
+    with pytest.raises(MesosctlError) as raised:
+        server.get("/")
+    assert "--via-ssh" in str(raised.value.fix)
