@@ -15,6 +15,9 @@ from tests.cluster.test_rhel import REPOSITORY, write
 
 pytestmark = pytest.mark.slow
 
+OPENSSL = "Name: openssl\nVersion: 3\nRelease: 1\nSummary: x\nLicense: x\nBuildArch: noarch\n%description\n%files\n"
+"""A secured cluster needs this package. The host has Debian's program, of which rpm knows nothing."""
+
 
 def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
     """The inventory only gains the key for the login, and the local mirrors."""
@@ -26,6 +29,8 @@ def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
         serve(lab, site)
         server = f"{site.outside}:{site.web_port}"
         write(cluster, "/etc/yum.repos.d/rocky.repo", REPOSITORY.format(server=server))
+        write(cluster, "/tmp/openssl.spec", OPENSSL)
+        cluster.sh("h1", "cd /tmp && rpmbuild -bb -D '_topdir /tmp/rpm' openssl.spec && rpm -i rpm/RPMS/noarch/*.rpm")
 
         def use_mirrors(document: dict[str, Any]) -> None:
             digest = hashlib.sha256(release.read_bytes()).hexdigest()
