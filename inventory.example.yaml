@@ -95,6 +95,9 @@ proxy:
   # Password at the proxy. (env:NAME or file:PATH)
   # For instance: env:PROXY_PASSWORD
   password: null
+  # Authority of a proxy that intercepts TLS; the hosts trust it.
+  # For instance: proxy-ca.pem
+  ca: null
   # What is reached directly, translated into what each tool can express.
   no_proxy:
     # Exact names and addresses.

@@ -7,13 +7,18 @@ from __future__ import annotations
 
 import shutil
 import socket
+import ssl
 import subprocess
 import tempfile
+import threading
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
+from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
+from typing import BinaryIO
 
 from mesosctl.model import ProxyUrl
 from tests.ports import free_port
@@ -26,7 +31,7 @@ SQUID = """
 http_port {address}:{port} ssl-bump tls-cert={folder}/ca.pem tls-key={folder}/ca.key generate-host-certificates=on
 https_port {address}:{tls_port} tls-cert={folder}/proxy.pem tls-key={folder}/proxy.key
 sslcrtd_program /usr/lib/squid/security_file_certgen
-sslcrtd_children 1
+sslcrtd_children 1 startup=1
 ssl_bump client-first all
 tls_outgoing_options flags=DONT_VERIFY_PEER
 sslproxy_cert_error allow all
@@ -88,6 +93,37 @@ def squid(address: str = "127.0.0.1") -> Iterator[Squid]:
             yield Squid(
                 ProxyUrl("http", address, port), ProxyUrl("https", address, tls_port), ca, folder / "access.log"
             )
+
+
+@dataclass(frozen=True)
+class Site:
+    url: str
+    folder: Path
+    paths: list[str]
+    """What was requested."""
+
+
+@contextmanager
+def site(folder: Path) -> Iterator[Site]:
+    """Serves a folder over HTTPS on loopback, as OUTSIDE."""
+    paths: list[str] = []
+
+    class Handler(SimpleHTTPRequestHandler):
+        def send_head(self) -> BinaryIO | None:
+            paths.append(self.path)
+            return super().send_head()
+
+        def log_message(self, format: str, *args: object) -> None: ...
+
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(certificate(folder, OUTSIDE), folder / f"{OUTSIDE}.key")
+    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Handler, directory=str(folder))) as server:
+        server.socket = tls.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        try:
+            yield Site(f"https://{OUTSIDE}:{server.server_address[1]}/", folder, paths)
+        finally:
+            server.shutdown()
 
 
 @contextmanager

@@ -63,7 +63,7 @@ def set_(
     then the others in batches. Containers keep running; any that cannot are listed before you are asked.
     """
     session = Session(inventory, options)
-    if not session.cluster.proxy.configured:
+    if not (session.cluster.proxy.configured or session.cluster.proxy.ca):
         raise UsageError(
             "the inventory declares no proxy",
             where=str(inventory),

@@ -19,7 +19,7 @@ import io
 import os
 import tarfile
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from importlib.resources.abc import Traversable
@@ -82,12 +82,15 @@ def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         if not its or not runs_bundled(cluster, host, its):
             continue
         if (platform := platform_of(host, its)) and platform not in found:
-            found[platform] = bundle(platform, cluster.state_dir / "bundles")
+            found[platform] = bundle(platform, cluster.state_dir / "bundles", cluster.proxy.authorities)
     return replace(cluster, bundles=found)
 
 
-def bundle(platform: Platform, folder: Path) -> Bundle:
-    """The bundle for a platform: kept in a folder, or packed into it. Raises MesosctlError."""
+def bundle(platform: Platform, folder: Path, authorities: Sequence[str] = ()) -> Bundle:
+    """The bundle for a platform: kept in a folder, or packed into it. Downloads also trust the `authorities`.
+
+    Raises MesosctlError.
+    """
     with ExitStack() as stack:
         try:
             folder.mkdir(parents=True, exist_ok=True, mode=0o700)
@@ -99,7 +102,7 @@ def bundle(platform: Platform, folder: Path) -> Bundle:
                 packages = list(dependencies.needed(platform).found.values())
             else:
                 target = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
-                packages = dependencies.fetch(platform, Path(target))
+                packages = dependencies.fetch(platform, Path(target), authorities)
             data = pack(entries(platform, dependencies.files(packages)))
             digest = hashlib.sha256(data).hexdigest()
             path = folder / f"{digest}.tar.gz"

@@ -23,6 +23,7 @@ from packaging.specifiers import SpecifierSet
 from packaging.tags import Tag, compatible_tags, cpython_tags, parse_tag
 from packaging.utils import canonicalize_name
 
+from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
 from mesosctl.model.distribution import Platform
 
@@ -135,7 +136,7 @@ def _version(libc: str) -> tuple[int, int]:
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
-def fetch(wanted: Platform, folder: Path) -> list[metadata.Distribution]:
+def fetch(wanted: Platform, folder: Path, authorities: Sequence[str] = ()) -> list[metadata.Distribution]:
     """Have pip fetch what such a host needs into a folder, in the versions that are installed here.
 
     pip reads requirements for the Python that it runs in, so it gets each package by name, and then the packages that
@@ -144,9 +145,10 @@ def fetch(wanted: Platform, folder: Path) -> list[metadata.Distribution]:
     here = needed(wanted)
     missing = {**dict.fromkeys(here.found, SpecifierSet()), **here.missing}
     folders: list[Path] = []
+    environment = trust.pip_environment(authorities, folder)
     while missing:
         folders.append(folder / str(len(folders)))
-        _pip(wanted, folders[-1], [_version_of(name, versions) for name, versions in missing.items()])
+        _pip(wanted, folders[-1], [_version_of(name, versions) for name, versions in missing.items()], environment)
         before, missing = missing, needed(wanted, folders).missing
         if again := before.keys() & missing.keys():
             raise MesosctlError(f"pip fetched no {', '.join(sorted(again))}", where=str(folders[-1]))
@@ -159,7 +161,7 @@ def _version_of(name: str, versions: SpecifierSet) -> str:
     return f"{name}=={here.version}" if here else f"{name}{versions}"
 
 
-def _pip(wanted: Platform, folder: Path, packages: Iterable[str]) -> None:
+def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: Mapping[str, str]) -> None:
     """Install packages, without their requirements, for another Python into a folder. Raises MesosctlError."""
     version = f"{wanted.python[0]}.{wanted.python[1]}"
     command = [sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-compile"]
@@ -167,7 +169,9 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str]) -> None:
     command += [f"--abi={_interpreter(wanted)}", *(f"--platform={name}" for name in _platforms(wanted))]
     command += [f"--target={folder}", *packages]
     try:
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_TIMEOUT, stdin=subprocess.DEVNULL)
+        done = subprocess.run(
+            command, capture_output=True, text=True, timeout=_TIMEOUT, env=environment, stdin=subprocess.DEVNULL
+        )
         said = (done.stderr.strip() or "pip failed") if done.returncode else ""
     except (OSError, subprocess.TimeoutExpired) as error:
         said = str(error)

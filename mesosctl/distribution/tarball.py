@@ -17,6 +17,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import NamedTuple
 
+from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory.spec import OWN
@@ -114,8 +115,11 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
 def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
     partial, address, reasons = path.with_suffix(".partial"), wanted.tarball.location, []
+    tls = trust.context(cluster.proxy.authorities)
     for route, proxies in _routes(cluster, wanted):
-        opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxies))
+        opener = urllib.request.build_opener(
+            urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
+        )
         try:
             with opener.open(address, timeout=TIMEOUT) as answer, partial.open("wb") as file:
                 shutil.copyfileobj(answer, file)

@@ -32,6 +32,7 @@ def program(cluster: Cluster, host: Host) -> str:
                 "names": " ".join(name for name in dict.fromkeys(names) if not is_address(name)),
                 "knocks": "\n".join(f"{other.address} {port.number}" for other, port in calls),
                 "manager_proxy": "; ".join(exports) or ":",
+                "proxy_ca": "".join(cluster.proxy.authorities),
                 "apt_name": proxy.APT_CONF.rpartition("/")[2],
                 "apt_conf": _apt_conf(cluster, host),
                 "repositories": _docker_repository(cluster, host, "docker"),

@@ -3,7 +3,8 @@
 # clock, how the other hosts are reached by name and port, and whether the package sources can be fetched from. It follows
 # facts/host.sh and room.sh.
 # The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
-# text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), repositories (addresses besides the host's own
+# text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), proxy_ca (certificates),
+# repositories (addresses besides the host's own
 # package sources) and without_apt (more of them, for hosts that have no apt), data_folders (a line each), docker (1:
 # Docker's data counts too) and bundle (1: packages come from a bundle, so no package source is tried).
 
@@ -40,7 +41,7 @@ fetch() {
 		_said=$(APT_CONFIG=$_folder/apt.conf timeout 20 /usr/lib/apt/apt-helper -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
 			-o Acquire::https::Timeout=10 -o APT::Sandbox::User=root download-file "$1" "$_folder/$2" 2>&1)
 	else
-		case $_authorities in /*) ;; *) _authorities= ;; esac
+		case $_authorities in /*) ;; *) _authorities=$_trusted ;; esac
 		_said=$(eval "$manager_proxy"; curl -sS -L -o /dev/null -w '%{http_code}' --max-time 20 ${_authorities:+--cacert "$_authorities"} "$1" 2>&1)
 	fi
 	_status=$?
@@ -111,6 +112,13 @@ if [ -x /usr/lib/apt/apt-helper ]; then
 	cp -RL /etc/apt/apt.conf.d "$_folder/parts" 2>/dev/null || mkdir -p "$_folder/parts"
 	printf '%s\n' "$apt_conf" >"$_folder/parts/$apt_name"
 	printf 'Dir::Etc::Parts "%s";\n' "$_folder/parts" >"$_folder/apt.conf"
+fi
+# the trust store as it will be
+_trusted=
+if [ -n "$proxy_ca" ]; then
+	_trusted=$_folder/trusted.pem
+	{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf %s "$proxy_ca"; } >"$_trusted" 2>/dev/null
+	printf 'Acquire::https::CaInfo "%s";\n' "$_trusted" >>"$_folder/apt.conf"
 fi
 for _name in $names; do beside look_up "$_name"; done
 printf '%s\n' "$knocks" >"$_folder/knocks"

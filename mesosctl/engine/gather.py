@@ -182,6 +182,7 @@ class FactsReader(PrintedValues):
             enabled=frozenset(self.all("enabled")),
             started=frozenset(self.all("started")),
             running=frozenset(self.all("running")),
+            has_proxy_ca=bool(self.first("proxy_ca")),
             offline=bool(self.first("offline")),
             docker_engine=docker.read(self),
             firewall=firewall.read(self),

@@ -132,6 +132,8 @@ class Facts:
     """Those that it has started, even if they were stopped since."""
     running: frozenset[str] = frozenset()
     """Those of the enabled ones that run now, as systemd says."""
+    has_proxy_ca: bool = False
+    """mesosctl has put an authority of a proxy into the trust store."""
     offline: bool = False
     """It was installed from a bundle, because it reaches no package source."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)

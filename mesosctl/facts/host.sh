@@ -76,6 +76,7 @@ fi
 # shellcheck disable=SC2086 # one word each
 [ -z "$_units" ] || systemctl list-units --plain --no-legend --state=active $_units 2>/dev/null |
 	sed -n "s/^\([^ ]*\)\.service .*/$n running \1/p"
+[ ! -e "$S/proxy-ca" ] || note proxy_ca 1
 [ ! -e "$S/offline" ] || note offline 1
 for _file in "$S"/upload/*; do
 	if [ -f "$_file" ]; then note upload "${_file##*/}"; fi

@@ -58,6 +58,8 @@ def _proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> mod
                 values[key] = value
     if "password" in values and "username" not in values:
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
+    if "ca" in values:
+        values["ca"] = form.authorities(values["ca"])
     return model.Proxy(**values)
 
 
@@ -69,6 +71,9 @@ PROXY = Section(
     Key("ftp", form.PROXY_ADDRESS, "Proxy for ftp.", example="http://proxy.example.com:8080/"),
     Key("username", Text("a user name"), "User name at the proxy.", example="alice", common=True),
     Key("password", SECRET, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True),
+    Key(
+        "ca", form.AUTHORITIES, "Authority of a proxy that intercepts TLS; the hosts trust it.", example="proxy-ca.pem"
+    ),
     Key("no_proxy", NO_PROXY, NO_PROXY.doc, common=True),
     Key("tools", PROXY_TOOLS, PROXY_TOOLS.doc),
     Key(

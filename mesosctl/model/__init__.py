@@ -171,6 +171,8 @@ class Proxy:
     ftp: ProxyUrl | None = None
     username: str | None = None
     password: Secret | None = None
+    ca: str | None = None
+    """The certificates with which the proxy intercepts TLS, as PEM."""
     no_proxy: NoProxy = NoProxy()
     tools: ProxyTools = ProxyTools()
     users: tuple[str, ...] = ("root",)
@@ -179,6 +181,11 @@ class Proxy:
     @property
     def configured(self) -> bool:
         return bool(self.http or self.https or self.ftp)
+
+    @property
+    def authorities(self) -> tuple[str, ...]:
+        """Each certificate of `ca`."""
+        return tuple(f"-----BEGIN{rest}" for rest in (self.ca or "").split("-----BEGIN")[1:])
 
     @property
     def servers(self) -> tuple[str, ...]:

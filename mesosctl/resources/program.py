@@ -409,4 +409,4 @@ def _(item: Command, index: int) -> str:
 
 @_revert.register
 def _(item: Command, index: int) -> str:
-    return f"uncommand {index} {_words(item.check, item.revert, _services(item))}"
+    return f"uncommand {index} {_words(item.revert_if or item.check, item.revert, _services(item))}"

@@ -263,6 +263,8 @@ class Command(Resource):
     check: str
     apply: str
     revert: str = ""
+    revert_if: str = ""
+    """Succeeds if there is something to undo, where `check` cannot tell that."""
 
     @property
     def id(self) -> str:

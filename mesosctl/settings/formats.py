@@ -269,7 +269,7 @@ class BundleFile(_File):
 class FileContent(_File):
     """A file whose content is the value. `check` raises Wrong for invalid content."""
 
-    def __init__(self, expected: str, check: Callable[[str], None]) -> None:
+    def __init__(self, expected: str, check: Callable[[str], object]) -> None:
         self.expected = expected
         self._check = check
 
@@ -295,6 +295,19 @@ def certificates(content: str) -> None:
     """Raises Wrong if a text contains no PEM certificate."""
     if "-----BEGIN CERTIFICATE-----" not in content:
         raise Wrong
+
+
+def authorities(content: str) -> str:
+    """The certificates of a PEM file, without whatever else it has, such as a private key. Raises Wrong."""
+    import ssl
+
+    blocks = re.findall(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", content, re.DOTALL)
+    pems = "".join(dict.fromkeys(ssl.DER_cert_to_PEM_cert(ssl.PEM_cert_to_DER_cert(block)) for block in blocks))
+    try:
+        ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=pems)
+    except (ssl.SSLError, ValueError):
+        raise Wrong from None
+    return pems
 
 
 class TarballFile(Text):
@@ -406,6 +419,7 @@ PROXY_ADDRESS = ProxyAddressKind()
 FILE = FilePath()
 BUNDLE = BundleFile()
 ACLS = FileContent("access control lists of Mesos, a JSON object", _json_object)
+AUTHORITIES = FileContent("certificates as PEM", authorities)
 CERTIFICATES = FileContent("certificates as PEM", certificates)
 HOSTS_FILE = Text("a path on this machine, with {host} for the host's name", r".*\S.*")
 PRINCIPAL = Text("a principal, without `:`, blanks and quotes", r"[^\s:\"\\\\]+")

@@ -76,6 +76,7 @@ def test_a_proxy_with_an_unknown_certificate_does_not_get_the_password(squid: Sq
     unknown = trial(behind(squid.tls_url))
     assert unknown.result is TrialResult.UNREACHABLE
     assert "certificate" in unknown.message
+    assert trial(behind(squid.tls_url, ca=squid.ca.read_text())).result is TrialResult.ACCEPTED
 
 
 def test_the_trial_needs_only_bash_and_passes_the_password_to_no_program(squid: Squid, tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, hosts_file, selinux
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.mesos.python import python_of
+from mesosctl.tasks.proxy import ca
 from mesosctl.tasks.proxy.url import environment
 
 STAGE = Stage("repair", "Repairs by check --fix", ())
@@ -26,6 +27,9 @@ def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[CheckR
             repairs.setdefault(finding.host, []).extend(resources)
     if not any(repairs.values()):
         return None
+    for name, resources in repairs.items():
+        if cluster.proxy.ca and any(isinstance(resource, Packages) for resource in resources):
+            resources[:0] = ca.resources(cluster, cluster.host(name), facts[name])
     return Step(STAGE, lambda cluster, host, facts: repairs.get(host.name, []))
 
 

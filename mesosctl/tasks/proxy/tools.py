@@ -15,8 +15,8 @@ from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.tasks.common import NoInput, User, bracketed, user_of
 from mesosctl.tasks.docker import restart as docker_restart
+from mesosctl.tasks.proxy import ca, no_proxy
 from mesosctl.tasks.proxy import maven as maven_settings
-from mesosctl.tasks.proxy import no_proxy
 from mesosctl.tasks.proxy.url import login, password, with_login
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
@@ -106,6 +106,7 @@ class GitProxy(NamedTuple):
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
+        *ca.resources(cluster, host, facts),
         *_profile(cluster),
         *_wget(cluster, facts),
         *_docker(cluster, host, facts),

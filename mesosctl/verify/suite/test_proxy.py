@@ -275,3 +275,11 @@ def test_sudo_keeps_proxy(host: Host) -> None:
         pytest.skip("sudo is not installed")
     kept = host.check_output("http_proxy=http://kept.invalid/ sudo -n -u root env | grep ^http_proxy= || true")
     assert kept == "http_proxy=http://kept.invalid/", "sudo drops http_proxy"
+
+
+@check(when=lambda cluster: bool(cluster.proxy.ca))
+def test_proxy_ca(host: Host, cluster: Cluster) -> None:
+    """The system trusts the certificate authority of the proxy"""
+    store = host.run("cat /etc/pki/tls/certs/ca-bundle.crt || cat /etc/ssl/certs/ca-certificates.crt").stdout
+    missing = sum("".join(pem.split()) not in "".join(store.split()) for pem in cluster.proxy.authorities)
+    assert not missing, f"the trust store lacks {missing} of the certificates in proxy.ca"

@@ -1,0 +1,45 @@
+"""The certificate authority of a proxy that intercepts TLS.
+
+It goes into the system's trust store, which apt, dnf, curl, wget, git, Docker, Python and the distribution's Java all
+read. `ca.sh` has the commands. Each certificate gets a file of its own, because Debian's tools read only the first of a
+file.
+"""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import importlib.resources
+from shlex import quote
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.program import without_comments
+from mesosctl.resources.types import Command, Resource
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    if not (cluster.proxy.authorities or facts.has_proxy_ca):
+        return []
+    anchors = {
+        f"mesosctl-proxy-{hashlib.sha256(pem.encode()).hexdigest()[:16]}": pem for pem in cluster.proxy.authorities
+    }
+    head = f"names={quote(' '.join(anchors))}\n{_functions()}"
+    writes = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
+    readers = ["apt-lists"] if facts.package_manager == "apt" else []
+    if cluster.proxy.tools.docker and (host.has(Role.AGENT) or facts.docker_engine.running):
+        readers.append(facts.docker_engine.service)  # it may keep the store that it read first
+    command = Command(
+        name="the proxy's certificate authority" if anchors else "removal of the proxy's certificate authority",
+        check=f"{head}is_as_declared",
+        apply=f"{head}{writes}update_store",
+        revert=f"names=\n{_functions()}update_store",
+        revert_if='[ -e "$S/proxy-ca" ]',
+        notify=tuple(readers),
+    )
+    return [command]
+
+
+@functools.cache
+def _functions() -> str:
+    return without_comments(importlib.resources.files(__package__).joinpath("ca.sh").read_text())
