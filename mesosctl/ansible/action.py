@@ -15,6 +15,9 @@ in an order (`roles/common/tasks/service.yml`) it also takes
         shared: false               # see mesosctl.ansible.chapters.Part, also for `start` and `wait`
 
 With `lost_roles: true` instead of chapters it removes the services of roles that the host does not have.
+
+With `read_host_key: true` it returns the host's `host_key`. `host_keys: NAME` names the variable in which the play has
+registered that for each host; see `mesosctl.ansible.host_keys`.
 """
 
 from __future__ import annotations
@@ -31,7 +34,7 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
-from mesosctl.ansible import variables
+from mesosctl.ansible import host_keys, variables
 from mesosctl.ansible.chapters import ChapterPart, Chapters, Done
 from mesosctl.errors import InventoryError, MesosctlError
 from mesosctl.inventory.load import load_inventory
@@ -56,6 +59,8 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             argument_spec={
                 "chapters": {"type": "list", "elements": "str", "default": []},
                 "lost_roles": {"type": "bool", "default": False},
+                "read_host_key": {"type": "bool", "default": False},
+                "host_keys": {"type": "str", "default": ""},
                 "inventory": {"type": "str", "default": ""},
                 "step_timeout": {"type": "int", "default": STEP_SECONDS},
                 "look": {"type": "bool", "default": False},
@@ -64,13 +69,18 @@ class ActionModule(ActionBase):  # type: ignore[misc]
                 "start": {"type": "bool", "default": False},
                 "wait": {"type": "bool", "default": True},
             },
-            required_one_of=[["chapters", "lost_roles"]],
+            required_one_of=[["chapters", "lost_roles", "read_host_key"]],
         )
         host = arguments["host"] or (task_vars or {})["inventory_hostname"]
         try:
             warnings: list[str] = []
             name = variables.host_name(host, (task_vars or {})["hostvars"][host])
             read = partial(self._cluster, arguments["inventory"], host, task_vars or {}, warnings)
+            if arguments["read_host_key"]:
+                is_known = any(each.name == name and each.host_keys for each in read().hosts)
+                return {**result, "changed": False, "host_key": "" if is_known else host_keys.own_key(self._execute)}
+            if arguments["host_keys"]:
+                read = partial(self._with_host_keys, read, arguments["host_keys"], task_vars or {})
             accepted = self._templar.template((task_vars or {}).get("mesosctl_accept", []))
             accepted = accepted.split(",") if isinstance(accepted, str) else accepted
             chapters = Chapters(read, name, self._execute, self._copy, run_id=RUN_ID, accepted=accepted)
@@ -101,6 +111,17 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         found = variables.declared(settings, task_vars["groups"], task_vars["hostvars"], host, folder)
         warnings[:] = found.warnings
         return found.cluster
+
+    def _with_host_keys(self, read: Callable[[], Cluster], variable: str, task_vars: dict[str, Any]) -> Cluster:
+        cluster = read()
+        if all(host.host_keys for host in cluster.hosts):
+            return cluster
+        played = {name: task_vars["hostvars"][name] for name in task_vars["ansible_play_hosts_all"]}
+        keys = {
+            variables.host_name(name, own): str(own.get(variable, {}).get("host_key", ""))
+            for name, own in played.items()
+        }
+        return host_keys.completed(cluster, keys, self._execute)
 
     def _carry_out(self, chapters: Chapters, arguments: dict[str, Any]) -> Done:
         write = not (self._task.check_mode or arguments["look"])

@@ -19,6 +19,7 @@ from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import key_files as keys
 from mesosctl.operations import refusals, removals
 from mesosctl.operations.workflow import refuse
@@ -26,6 +27,8 @@ from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
+from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.safety_checks import identity
 from mesosctl.tasks.zookeeper import tls
 
@@ -107,6 +110,7 @@ class Chapters:
             ) from None
         self._execute, self._put = execute, put
         self._lock = lock.host_lock(self._cluster, self._run_id, "ansible", LOCK_SECONDS)
+        self._notes: list[str] = []
 
     def carry_out(
         self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: ChapterPart = EVERYTHING
@@ -154,7 +158,8 @@ class Chapters:
             unlock=True,
         )
         reader = program.run(self._execute)
-        return Done(results=tuple(reader.results.values()), notes=tuple(reader.notes), member=rolling.member(reader))
+        notes = (*self._notes, *(proxy.warnings(cluster) if "proxy" in names else ()), *reader.notes)
+        return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
 
     def _facts(self, names: Sequence[str]) -> Facts:
         """The host's facts, with the packages that an installation would remove."""
@@ -173,7 +178,9 @@ class Chapters:
             if write and cluster.vault and vault.read(ClusterState(cluster.state_dir)) != cluster.vault:
                 cluster = self._cluster = self._read()  # another process may have made its passwords
                 refuse(cluster, {self._host.name: facts})
+                is_first = not ClusterState(cluster.state_dir).secrets.exists()
                 vault.keep(cluster)
+                self._notes += [about_secrets(cluster)] if is_first else []
             if "ssh_keys" in names:
                 if write:
                     cluster = replace(cluster, keys=keys.ensure(cluster))
@@ -213,6 +220,23 @@ class Chapters:
     def _upload(self, resources: Sequence[Resource], facts: Facts) -> None:
         for archive in upload.missing(resources, facts):
             self._put(archive.source, upload.path_of(archive))
+
+
+def about_secrets(cluster: Cluster) -> str:
+    """What the operator has to know once a secured cluster has its secrets."""
+    state = ClusterState(cluster.state_dir)
+    pages = [("Marathon", Role.MARATHON, cluster.marathon.port), ("Mesos", Role.MASTER, cluster.mesos.master.port)]
+    addresses = [
+        f"{title} at https://{endpoint(host.address, port)}/"
+        for title, role, port in pages
+        for host in cluster.with_role(role)[:1]
+    ]
+    return (
+        f"The cluster's certificate authority and passwords were created in {state.folder}, and exist only there. "
+        "Keep that folder, or save it with `mesosctl state export`: every later run needs it. "
+        f"Log in to {' and '.join(addresses)} as {OPERATOR}, with the password in {state.password}. "
+        f"Browsers trust the pages once you import {state.authorities}."
+    )
 
 
 @contextmanager

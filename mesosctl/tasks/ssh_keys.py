@@ -125,11 +125,12 @@ def _client_config(cluster: Cluster, key: str) -> str:
 
 @once_per_cluster
 def _known_hosts(cluster: Cluster) -> str:
-    entries = tuple(KnownHost(_names(host), key) for host in cluster.hosts for key in host.host_keys)
+    entries = tuple(KnownHost(known_names(host), key) for host in cluster.hosts for key in host.host_keys)
     return render("etc/ssh/ssh_known_hosts", KnownHostsFile(entries)) if entries else ""
 
 
-def _names(host: Host) -> str:
+def known_names(host: Host) -> str:
+    """The first field of a host's line in the known hosts."""
     names = dict.fromkeys([host.name, host.address])
     if host.ssh.port == SSH_PORT:
         return ",".join(names)

@@ -8,8 +8,12 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+import yaml
+
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from tests import proxies
 from tests.cluster.conftest import PROXY, Cluster
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
@@ -66,3 +70,42 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab: LabFac
         assert "service zookeeper: the service keeps exiting" in screen
         ensemble = site.status()["ensemble"]
         assert (ensemble["verdict"], len(ensemble["missing"])) == ("degraded", 1)
+
+
+@pytest.mark.slow
+def test_own_ansible_inventory_gives_known_hosts_and_tells_of_secrets(make_lab: LabFactory, tmp_path: Path) -> None:
+    with cluster_of(make_lab, "own", {"h1": "master", "h2": "agent"}, ImageKind.BAKED, tmp_path) as site:
+        site.inventory.unlink()
+        hosts = {host.name: {"ansible_host": host.address} for host in site.lab.hosts}
+        proxy = {"http": "http://127.0.0.1:9", "username": "anna", "password": "s3cret", "ca": "ca.pem"}
+        proxies.certificate(tmp_path, "ca")
+        variables = {
+            "ansible_user": "root",
+            "ansible_ssh_private_key_file": str(site.lab.key),
+            "ansible_ssh_common_args": f"-o UserKnownHostsFile={tmp_path}/known -o StrictHostKeyChecking=accept-new",
+            "mesosctl_cluster": {"name": f"{site.lab.name}-ansible", "secure": True, "proxy": proxy},
+        }
+        groups = {"zookeeper": "h1", "mesos_master": "h1", "mesos_agent": "h2"}
+        children = {group: {"hosts": {name: {}}} for group, name in groups.items()}
+        own = tmp_path / "hosts.yml"
+        own.write_text(yaml.safe_dump({"all": {"hosts": hosts, "vars": variables, "children": children}}))
+        environment = site.environment() | {"ANSIBLE_INVENTORY_ENABLED": "yaml"}
+        playbook = ["ansible-playbook", "-i", str(own), "site.yml", "--tags"]
+
+        screen = " ".join(run([*playbook, "ssh_keys,proxy"], ROLES, environment).split())
+        assert "every user of the hosts can read the proxy's credentials" in screen
+        assert f"Mesos at https://{site.lab.hosts[0].address}:5050/ as operator" in screen
+        assert "s3cret" not in screen
+        trusted = site.sh("h1", f"ssh -o BatchMode=yes {site.lab.hosts[1].address} ls /etc/ssl/certs")
+        assert trusted.count("mesosctl-proxy-") == 1
+        assert "changed=0" in run([*playbook, "ssh_keys", "--limit", "h1"], ROLES, environment)
+
+        export = tmp_path / "export.yml"
+        task = {"mesosctl_inventory": {"path": str(site.inventory)}, "run_once": True}
+        export.write_text(yaml.safe_dump([{"hosts": "all", "gather_facts": False, "tasks": [task]}]))
+        plugins = {"ANSIBLE_ACTION_PLUGINS": str(ROLES.parent / "plugins/action")}
+        run(["ansible-playbook", "-i", str(own), str(export)], ROLES, environment | plugins)
+        site.edit(lambda document: document["proxy"].update(password="s3cret"))
+        site.mesosctl("hosts", "trust", "--yes")
+        site.mesosctl("plan", "--limit", "access")
+        site.mesosctl("proxy", "set", "--dry-run")
