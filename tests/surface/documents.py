@@ -95,7 +95,7 @@ TOUR = """
 """
 """A line for each step: the exit code, the command, and its arguments. Some fail, because failures have fields too."""
 STEPS = re.findall(r"^(\d+) ([a-z -]+):(.*)$", TOUR, re.MULTILINE)
-MAPPINGS = re.compile(r"(^|\.)(hosts|failures|failed_hosts|changes|tasks|files|components)$")
+MAPPINGS = re.compile(r"(^|\.)(hosts|failures|failed_hosts|changes|tasks|files|components|trials|overrides)$")
 """Objects whose keys are data, such as the names of hosts, and not fields."""
 APP = {"id": "/web", "cmd": "sleep 10000", "cpus": 0.1, "mem": 32}
 
