@@ -20,6 +20,7 @@ if [ -n "$_bridge" ]; then
 	done
 	# among them is this login's client or bastion, whose address sudo does not pass on
 	set -f
+	# shellcheck disable=SC2046
 	set -- $(ss -Htn state established 2>/dev/null)
 	set +f
 	note connections "$*"
