@@ -29,8 +29,8 @@ PASSWORD = "p@ss: /%&<'\"$ ü"
 """For the proxies of the inventory: everything that some file format gives a meaning to."""
 
 PROXY = {
-    "http": "http://192.0.2.1:3128",
-    "https": "http://192.0.2.1:3128",
+    "http": "http://127.0.0.9:3128",
+    "https": "http://127.0.0.9:3128",
     "username": "anna",
     "password": "env:PROXY_PASSWORD",
     "no_proxy": {"domains": ["corp.example"], "cidrs": ["172.30.0.0/16"]},

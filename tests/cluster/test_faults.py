@@ -159,7 +159,7 @@ def test_no_room_for_what_is_remembered_of_a_host(ready: Cluster, options: str) 
     ready.sh("h2", f"cd /var/lib/mesosctl && {pad} >>manifest")
     before = ready.sh("h2", look)
     with full(ready, "h2", "/var/lib/mesosctl", options):
-        ready.edit(lambda document: document.update(proxy={"http": "http://192.0.2.1:3128"}))
+        ready.edit(lambda document: document.update(proxy={"http": "http://127.0.0.9:3128"}))
         report = ready.report("bootstrap", "--yes", "--limit", "h2,prepare", expect=1)
         assert causes(report) == {"h2": "no-space"}
         assert "/var/lib/mesosctl" in failures(report)["h2"]["message"]

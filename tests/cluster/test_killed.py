@@ -50,7 +50,7 @@ def plenty(document: dict[str, Any]) -> None:
         limits={"nofile": 70000},
         zookeeper={"max_client_connections": 99},
         mesos={"agent": {"attributes": {"rack": "r1"}}},
-        proxy={"http": "http://192.0.2.1:3128", "username": "anna", "password": "env:PROXY_PASSWORD"},
+        proxy={"http": "http://127.0.0.9:3128", "username": "anna", "password": "env:PROXY_PASSWORD"},
     )
 
 

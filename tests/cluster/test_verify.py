@@ -62,7 +62,7 @@ ANY = [
     Break("test_login_shell_direct", **edit("/etc/profile.d/proxy.sh", "/^export no_proxy=/s/,h5,/,/")),
     Break("test_wget_proxy", **edit("/etc/wgetrc", "s/^use_proxy = on/use_proxy = off/")),
     Break("test_maven_proxy", **edit("/root/.m2/settings.xml", "s/3128/3129/")),
-    Break("test_git_proxy", **edit("/etc/gitconfig", "s/192.0.2.1:3128/192.0.2.1:3129/")),
+    Break("test_git_proxy", **edit("/etc/gitconfig", "s/127.0.0.9:3128/127.0.0.9:3129/")),
     Break("test_git_protocol", "chmod a-x /usr/bin/gitproxy", repair="chmod 755 /usr/bin/gitproxy"),
     Break("test_package_manager_proxy", **edit("/etc/apt/apt.conf.d/90mesosctl-proxy", "s/3128/3129/")),
     Break("test_password_is_kept", "chmod o+r /root/.wgetrc", repair="chmod o-r /root/.wgetrc"),

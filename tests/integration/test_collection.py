@@ -72,7 +72,7 @@ def test_the_role_proxy_alone_sets_nothing_but_the_proxy(repository: Path) -> No
     secret = run(
         repository, "ansible-vault", "encrypt_string", "--vault-id", "word", "s3cret", "--name", "proxy_secret"
     )
-    settings = "{proxy: {http: 'http://192.0.2.1:3128', username: me, password: '{{ proxy_secret }}'}}"
+    settings = "{proxy: {http: 'http://127.0.0.9:3128', username: me, password: '{{ proxy_secret }}'}}"
     (repository / "group_vars").mkdir()
     (repository / "group_vars/all.yml").write_text(
         f"{secret[secret.index('proxy_secret:') :]}\n{SETTINGS}: {settings}\n"
