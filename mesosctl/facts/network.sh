@@ -11,7 +11,10 @@ else
 fi
 [ -z "$own_name" ] || tell resolved "$own_name $(timeout 5 getent ahosts "$own_name" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"
 if [ -n "$_bridge" ] || [ "$bridged$deep" = 11 ]; then
-	ip -4 route show 2>/dev/null | sed "s/^/$n route /; 2000q"
+	ip -4 route show 2>/dev/null | {
+		_count=0
+		while [ $((_count += 1)) -le 2000 ] && read -r _line; do tell route "$_line"; done
+	}
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
 if [ -n "$_bridge" ]; then
