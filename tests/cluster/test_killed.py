@@ -194,6 +194,9 @@ def test_the_lock_of_a_killed_run_is_taken_over(ready: Cluster) -> None:
     ready.edit(plenty)
     process = start(ready)
     wait_for_line(process, "^== prepare")
+    # A program that loses its connection releases the lock, so the run is killed between two programs.
+    process.send_signal(signal.SIGSTOP)
+    eventually(lambda: not ready.sh("h1", f"read -r _ _ _ pid _ <{LOCK}; [ ! -d /proc/$pid ] || echo working"))
     killed = holder(ready, "h1")
     process.kill()
     process.communicate()
