@@ -40,12 +40,11 @@ class Cost:
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=440, sessions=17, sent=335_000),
-    ("plan",): Cost(processes=325, sessions=10, sent=240_000),
-    ("status",): Cost(processes=270, sessions=1, sent=22_500),
+    ("bootstrap", "--yes"): Cost(processes=425, sessions=1, sent=380_000),
+    ("plan",): Cost(processes=305, sessions=1, sent=240_000),
+    ("status",): Cost(processes=230, sessions=1, sent=18_500),
 }
-"""Budgets of a secured host that runs ZooKeeper, a master, an agent and Marathon, when there is nothing to change.
-One session of `bootstrap` is the dry run before the canary, which only a cluster with several agents has."""
+"""Budgets of a secured host that runs ZooKeeper, a master, an agent and Marathon, when there is nothing to change."""
 
 
 def assert_within_budgets(cluster: Cluster) -> None:
