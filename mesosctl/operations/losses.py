@@ -7,6 +7,7 @@ is lost or behind. So the agents are asked, and the files of those that do not r
 from __future__ import annotations
 
 import re
+import secrets
 import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,9 +15,12 @@ from dataclasses import dataclass, field
 from mesosctl.apps.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
+from mesosctl.operations import services
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.context import Context
+from mesosctl.operations.recovery_steps import run_steps
+from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.configuration import marathon_flags
 from mesosctl.tasks.marathon.service import framework
 from mesosctl.tasks.mesos.configuration import agent_flags
@@ -24,8 +28,10 @@ from mesosctl.text import host_list, plural
 
 LOST_VOLUMES = "lost-volumes"
 COPY_FIRST = "copy the data that you need from the volumes first: no backup holds them"
-RELEASE_SECONDS = 90
-"""How long the tasks may take to end, and Marathon to release their volumes."""
+END_SECONDS = 90
+"""How long the tasks may take to end."""
+OFFER_SECONDS = 15
+"""How long Marathon may then take to release their volumes."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -139,20 +145,37 @@ def end_former_marathons(context: Context, framework_ids: Sequence[str]) -> None
 
 
 def await_release(context: Context, losses: Losses) -> None:
-    """Return once Marathon has released the volumes, so that this happens while the operator watches."""
-    left, end = set(losses.volumes), time.monotonic() + RELEASE_SECONDS
-    with context.apis() as apis:
-        while left and time.monotonic() < end:
-            time.sleep(1)
-            for report in apis.agent_reports([context.cluster.host(name) for name in {each.host for each in left}]):
-                present = {volume.id for volume in report.volumes}
-                left = {each for each in left if each.host != report.host or report.error or each.id in present}
+    """Return once Marathon has released the volumes, so that this happens while the operator watches.
+
+    Marathon releases a volume when it is offered. Apache's and that of 0.2 ask for no offers while they are idle, but
+    get all of them after a restart.
+    """
+    left = _unreleased(context, losses.volumes, losses.tasks)
+    if left:
+        marathon = services.restart_step(MARATHON, secrets.token_hex(4))
+        run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
+        left = _unreleased(context, left, losses.tasks)
     if released := len(losses.volumes) - len(left):
         context.events.say(f"Released {plural(released, 'volume')}")
     for volume in sorted(left, key=lambda each: each.id):
         context.events.warn(
             f"{volume.host}: {volume.path} is not released yet, and will be once Marathon is offered it"
         )
+
+
+def _unreleased(context: Context, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
+    """The volumes that are still there a while after the `ending` tasks of their hosts have ended."""
+    left, ending_ids = set(volumes), {task.id for task in ending}
+    began = last_task_seen = time.monotonic()
+    with context.apis() as apis:
+        while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
+            time.sleep(1)
+            for report in apis.agent_reports([context.cluster.host(name) for name in {each.host for each in left}]):
+                present = {volume.id for volume in report.volumes}
+                left = {each for each in left if each.host != report.host or report.error or each.id in present}
+                if any(task.id in ending_ids for task in report.tasks):
+                    last_task_seen = time.monotonic()
+    return left
 
 
 def _has_one_disk(facts: Facts) -> bool:

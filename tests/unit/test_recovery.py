@@ -119,7 +119,7 @@ def hosts(cli, monkeypatch, stored, master, zookeeper):  # noqa: F811
     monkeypatch.setattr(
         ClusterApis, "agent_reports", lambda _, asked: [AgentReport(h.name, error=error) for h in asked]
     )
-    monkeypatch.setattr(losses, "await_release", Mock())
+    monkeypatch.setattr(losses, "_unreleased", lambda *_: set())
     return hosts
 
 
@@ -231,6 +231,14 @@ def test_restore_releases_a_volume_only_with_consent(resumes, retention, fate, m
     assert hosts.written == []
     done = json.loads(mesosctl(f"{RESTORE} -y --accept lost-volumes -o json").out)
     assert [each["id"] for each in (*done["ending_tasks"], *done["released_volumes"])] == [NEW_TASK, NEW_VOLUME]
+
+
+def test_a_marathon_that_keeps_a_volume_is_restarted_once(mesosctl, hosts, backup, monkeypatch):
+    hosts["a1"].facts = agent(volumes=(VOLUME, NEW_VOLUME))
+    looks = iter([set, lambda volumes: set()])
+    monkeypatch.setattr(losses, "_unreleased", lambda context, volumes, tasks: next(looks)(volumes))
+    assert "Released 1 volume" in mesosctl(f"{RESTORE} -y --accept lost-volumes").out
+    assert "restart of marathon" in hosts["m1"].resources
 
 
 def test_an_agent_that_cannot_be_asked_may_have_volumes(mesosctl, hosts, backup):
