@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import binascii
 import functools
-import hashlib
 import re
 from collections.abc import Mapping
 from dataclasses import field
@@ -38,6 +37,8 @@ class Authority(NamedTuple):
 @functools.lru_cache(maxsize=16)  # all hosts have the same
 def authorities(pem: str) -> tuple[Authority, ...]:
     """The authorities among some certificates that mesosctl has made. Line breaks may be missing."""
+    import hashlib  # only here: it loads OpenSSL, which `validate` does not need
+
     try:
         certificates = [base64.b64decode(text) for text in _CERTIFICATE.findall(pem)]
     except (binascii.Error, ValueError):
