@@ -27,7 +27,7 @@ from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.losses import Losses
-from mesosctl.operations.recovery_steps import DECISIVE, run_steps, stop
+from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.refusals import refuse
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.tasks import components, lost_hosts, safety_checks
@@ -144,9 +144,14 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             run_steps(after, [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_copy, plan))], AGAIN)
         run_steps(after, [_step("configure")], AGAIN)
         run_steps(after, [Step(tasks.Stage("newest", "The newest server", ()), partial(_started_first, plan))], AGAIN)
-        run_steps(after, services.start_steps(), AGAIN)
+        start = services.start_steps()
+        run_steps(after, [step for step in start if step.stage.name in BEFORE_MARATHON], AGAIN)
+        # A new master does not know the tasks of a lost agent, so Marathon learns of their end only when it subscribes.
         for host in plan.lost:
-            remove.mark_gone(after, host)
+            remove.mark_agent_gone(after, host)
+        run_steps(after, [step for step in start if step.stage.name not in BEFORE_MARATHON], AGAIN)
+        for host in plan.lost:
+            remove.cancel_drain(after, host)
         losses.end_former_marathons(after, plan.losses.former_marathons)
         if after.cluster.keys.operator_public:  # without it, the next bootstrap updates the hosts' SSH files
             run_steps(after, [_step("access")], AGAIN)

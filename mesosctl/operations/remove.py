@@ -155,7 +155,7 @@ def depart(context: Context, plan: Departure, timeout: float) -> None:
         if plan.moves:
             move_tasks(context, host, plan.moves, timeout)
         else:
-            _cancel_drain(context, host)
+            cancel_drain(context, host)
         _leave_ensemble(context, host)
         _undo(context.on(host), host)
     update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
@@ -184,6 +184,12 @@ def update_other_hosts(context: Context, name: str) -> None:
 
 
 def mark_gone(context: Context, host: Host) -> None:
+    """Give up the agent of a lost host, and the drain that it was in."""
+    mark_agent_gone(context, host)
+    cancel_drain(context, host)
+
+
+def mark_agent_gone(context: Context, host: Host) -> None:
     """Let the masters refuse the agent of a lost host, and the frameworks replace its tasks."""
     if not host.has(Role.AGENT):
         return
@@ -192,11 +198,12 @@ def mark_gone(context: Context, host: Host) -> None:
     if was_known:
         context.changing("agent marked as gone", host.name)
     context.events.say(f"{host.name}: {'its tasks are being replaced' if was_known else 'no master knows its agent'}")
-    _cancel_drain(context, host)
 
 
-def _cancel_drain(context: Context, host: Host) -> None:
+def cancel_drain(context: Context, host: Host) -> None:
     """Scale apps back if the agent was lost during a drain."""
+    if not host.has(Role.AGENT):
+        return
     with draining(context, host) as drain:
         if drain.is_unfinished:
             drain.undo()

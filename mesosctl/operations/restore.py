@@ -19,13 +19,11 @@ from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
 from mesosctl.operations.losses import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
-from mesosctl.operations.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.tasks.refusal import some
 from mesosctl.tasks.safety_checks import zookeeper_state
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
-BEFORE_MARATHON = ("zookeeper", "masters", "agents")
-"""Stages of `start-cluster`."""
 NOT_STOPPED = (
     "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
     "mesosctl start-cluster. Remove a host that is gone for good from the inventory first."
