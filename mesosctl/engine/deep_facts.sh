@@ -93,6 +93,8 @@ if [ -n "${SUDO_USER:-}" ] && timeout 10 sudo -n -l -U "$SUDO_USER" 2>/dev/null 
 if [ -d /etc/cloud ] && grep -qsiE "^manage_etc_hosts: *[\"']?(true|yes|template)" /etc/cloud/cloud.cfg /etc/cloud/cloud.cfg.d/*.cfg \
 	/var/lib/cloud/instance/cloud-config.txt; then tell cloud_init_hosts 1; fi
 if [ -f /var/lib/dpkg/info/aventer-mesos.md5sums ] || rpm -q aventer-mesos >/dev/null 2>&1; then tell clusterd 1; fi
+if [ -f /proc/sys/crypto/fips_enabled ] && read -r _fips </proc/sys/crypto/fips_enabled && [ "$_fips" = 1 ]; then tell hardening fips; fi
+if [ -f /run/fapolicyd.pid ]; then tell hardening fapolicyd; fi
 if [ -f "$L" ]; then tell held "$(cat "$L")"; fi
 if command -v systemd-detect-virt >/dev/null; then tell container "$(systemd-detect-virt --container)"; fi
 if [ -d /run/systemd/system ]; then

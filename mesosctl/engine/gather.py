@@ -41,6 +41,7 @@ from mesosctl.tasks.firewall import rules as firewall_rules
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
+from mesosctl.tasks.tools import PROGRAMS
 
 TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos}
 """Each is a module and a program of the package `facts`."""
@@ -81,6 +82,7 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
         "deep": str(int(deep)),
         "python": str(int(deep or runs_mesos(host))),
         "users": " ".join(users),
+        "programs": " ".join(PROGRAMS),
         "marathon": cluster.marathon.home,
         "components": "|".join(component.service for component in COMPONENTS),
         "ports": " ".join(f"{port.number}:{port.program}" for port in ports.listening(cluster, host)),
@@ -154,6 +156,9 @@ class FactsReader(PrintedValues):
             clock=self._clock,
             time_synchronised={"yes": True, "no": False}.get(self.first("synchronised")),
             pythons=tuple(dict.fromkeys((path, text.removeprefix("Python ")) for path, text in self.pairs("python"))),
+            missing_programs=frozenset(self.all("missing_program")),
+            needrestart=bool(self.first("needrestart")),
+            hardening=frozenset(self.all("hardening")),
             libc=self.first("libc"),
             java=self.first("java"),
             docker=self.first("docker"),

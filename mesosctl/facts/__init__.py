@@ -26,6 +26,8 @@ class PackageFacts:
     """Installed packages that would be removed."""
     removed_for: tuple[str, ...] = ()
     """The packages to be installed that exclude or replace them."""
+    upgraded: tuple[str, ...] = ()
+    """Installed packages that would get a newer version."""
     unforeseen: tuple[str, ...] = ()
     """Packages that cannot be judged, because the host's package lists do not have them."""
 
@@ -84,6 +86,14 @@ class Facts:
     """None if unknown."""
     pythons: tuple[tuple[str, str], ...] = ()
     """Real path and version of each python3 on PATH, the one called just so first."""
+    offered_python: str = ""
+    """The package of Python that the run's bundle contains, if the system has several."""
+    missing_programs: frozenset[str] = frozenset()
+    """Those of `tasks.tools.PROGRAMS` that are not installed."""
+    needrestart: bool = False
+    """needrestart is installed, which restarts services after their libraries were upgraded."""
+    hardening: frozenset[str] = frozenset()
+    """`fips` and `fapolicyd`, if they are on."""
     libc: str = ""
     """`glibc 2.36`, `musl`, or "" if unknown."""
     java: str = ""

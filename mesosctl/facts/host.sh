@@ -1,6 +1,6 @@
 # Prints facts about the host, a line `NONCE KEY VALUE` each. The head of the program sets n (nonce), w (1: a run that
-# will change the host follows), deep (1: for the preflight check), python (1: look for Python), users and marathon (its
-# folder).
+# will change the host follows), deep (1: for the preflight check), python (1: look for Python), users, marathon (its
+# folder) and programs (those that may be missing).
 #
 # Every command pays for this program on every host, and its cost is the processes that it starts. So the shell does what
 # it can itself, and an expensive tool runs only after a cheap test has shown that it may find something.
@@ -85,6 +85,8 @@ if [ -f "$S/former/paths" ] && [ ! -f "$S/former/complete" ]; then note upgradin
 for _file in /opt/*/.mesosctl-archive /opt/*/*/.mesosctl-archive; do
 	if [ -f "$_file" ] && read -r _sum <"$_file"; then note release "${_file%/*} $_sum"; fi
 done
+for _name in $programs; do locate "$_name" || note missing_program "$_name"; done
+if [ -d /etc/needrestart/conf.d ]; then note needrestart 1; fi
 if [ "$python" = 1 ]; then
 	_real=
 	for _name in python3 python3.14 python3.13 python3.12 python3.11; do

@@ -137,6 +137,12 @@ class BundleSource:
         if not installs and not any(wanted.values()):
             return
 
+        for host in run.alive:
+            own = requirements.of_host(run.facts[host.name])
+            if system := self.bundle.system(own.os, own.architecture):
+                run.facts[host.name] = replace(run.facts[host.name], offered_python=requirements.offered_python(system))
+                wanted[host.name] = _wanted(steps, run.cluster, host, run.facts[host.name])
+
         def work(host: Host) -> None:
             facts = run.facts[host.name]
             other = requirements.of_host(facts)

@@ -8,6 +8,25 @@ package_source() {
 	"$1_source" "$2" "$3"
 }
 
+# untar FOLDER [flat]: unpacks standard input, with `flat` all files into the folder itself. A minimal RHEL gets its tar
+# from the bundle; until then the Python of dnf does the work.
+untar() {
+	if command -v tar >/dev/null && command -v gzip >/dev/null; then
+		if [ -n "${2-}" ]; then tar -x -C "$1" --transform 's,.*/,,' --no-same-owner; else tar -xz -C "$1" --no-same-owner; fi
+		return
+	fi
+	python3 -I -c '
+import os, shutil, sys, tarfile
+with tarfile.open(fileobj=sys.stdin.buffer, mode="r|*") as archive:
+    for member in archive:
+        parts = member.name.split("/")[-1 if sys.argv[2] else 0:]
+        if member.isfile() and ".." not in parts:
+            path = os.path.join(sys.argv[1], *parts)
+            os.makedirs(os.path.dirname(path), exist_ok=True)
+            with open(path, "wb") as file:
+                shutil.copyfileobj(archive.extractfile(member), file)' "$1" "${2-}"
+}
+
 apt_source() {
 	mkdir -p "$1/lists/partial" "$1/cache/archives/partial" &&
 		printf %s "$2" | base64 -d | gzip -d >"$1/Packages" &&
@@ -26,7 +45,7 @@ apt_source() {
 
 dnf_source() {
 	rm -rf "$1/repodata" "$1/cache" &&
-		printf %s "$2" | base64 -d | tar -xz -C "$1" --no-same-owner &&
+		printf %s "$2" | base64 -d | untar "$1" &&
 		cat >"$1/bundle.repo" <<-END &&
 			[mesosctl-bundle]
 			name=Bundle of mesosctl

@@ -4,7 +4,7 @@
 rm -f "$source/complete"
 mkdir -p "$source" || exit 1
 for _archive in $archives; do
-	[ ! -f "$_archive" ] || tar -x -f "$_archive" -C "$source" --transform 's,.*/,,' --no-same-owner || exit 1
+	[ ! -f "$_archive" ] || untar "$source" flat <"$_archive" || exit 1
 done
 if ! (cd "$source" && printf %s "$sums" | sha256sum --check --quiet); then
 	# damaged parts have to be sent again

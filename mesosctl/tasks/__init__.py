@@ -46,10 +46,12 @@ STAGES: tuple[Stage, ...] = (
     Stage(
         "prepare",
         "Names, firewall, limits, SELinux and proxies",
-        ("lost_hosts", "hosts_file", "firewall", "limits", "selinux", "proxy"),
+        ("lost_hosts", "hosts_file", "firewall", "limits", "needrestart", "selinux", "proxy"),
     ),
     Stage(
-        "packages", "Software", ("docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package")
+        "packages",
+        "Software",
+        ("tools", "docker_repository", "docker", "java", "socat", "zookeeper_package", "mesos_package"),
     ),
     Stage(
         "configure",

@@ -199,7 +199,7 @@ def host_of(*roles: Role) -> Host:
     ("facts", "path", "package"),
     [
         (assumed("debian"), "/usr/bin/python3.11", "python3"),
-        (assumed("redhat"), "/usr/bin/python3.11", "python3.11"),
+        (assumed("redhat"), "/usr/bin/python3.12", "python3.12"),
         (
             Facts(
                 os_id="ubuntu",

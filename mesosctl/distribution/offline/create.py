@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -131,8 +131,10 @@ class BundleMaker:
 
     def _platforms(self) -> list[Platform]:
         found: dict[Platform, None] = {}
-        for system in self.systems:
-            facts = requirements.fresh(system)
+        systems = [requirements.fresh(system) for system in self.systems]
+        # RHEL hosts that were installed with python3.11 keep it
+        systems += [replace(facts, offered_python="python3.11") for facts in systems if facts.offered_python]
+        for facts in systems:
             for host in self.cluster.hosts:
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
                     found[platform] = None

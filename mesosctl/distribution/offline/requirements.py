@@ -14,9 +14,11 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages
 from mesosctl.resources.types import Packages, Resource
+from mesosctl.tasks import tools
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.docker import repository as docker
 from mesosctl.tasks.mesos import clusterd
+from mesosctl.tasks.mesos.python import RHEL_PACKAGES
 
 RHEL = ("almalinux:9", "centos:9", "ol:9", "rhel:9", "rocky:9")
 """Release 8 would need the metadata of modules, and release 10 a package for the kernel of each host."""
@@ -76,7 +78,15 @@ def fresh(system: TargetSystem) -> Facts:
         architecture=system.architecture,
         libc=system.libc,
         homes={"root": "/root"},
+        missing_programs=frozenset(tools.NOT_IN_MINIMAL["debian" if system.manager == "apt" else "redhat"]),
+        offered_python=offered_python(system),
     )
+
+
+def offered_python(system: TargetSystem) -> str:
+    """Which of the RHEL family's packages of Python a bundle contains, "" if none."""
+    names = {name for component in system.components.values() for name in component}
+    return next((name for name in RHEL_PACKAGES if name in names), "")
 
 
 def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
@@ -112,12 +122,14 @@ def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepositor
 
 def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
     """The system with the packages that the hosts together would ask for if all of them had it, and `extra` ones."""
-    facts = fresh(system)
+    facts = fresh(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
     found: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
         for title, item in titled(cluster, host, facts):
             found.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
     found["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
+    if system.manager == "dnf":  # for hosts whose OpenSSL the other packages upgrade
+        found["OpenSSH"] = dict.fromkeys(("openssh-server", "openssh-clients"))
     if extra:
         found[EXTRA] = dict.fromkeys(extra)
     return msgspec.structs.replace(system, components={title: tuple(names) for title, names in found.items()})

@@ -43,6 +43,8 @@ CHECKS: tuple[Check, ...] = (
     Check("sudo", "The login can become root."),
     Check("lock", "No other run of mesosctl is working on the host."),
     Check("os", "The operating system belongs to the Debian or RHEL family and has its package manager."),
+    Check("tools", "The programs that mesosctl runs on the host, such as `tar`, are installed.", repairable=True),
+    Check("hardening", "Neither fapolicyd nor FIPS mode restricts what the host can run."),
     Check("python", "Python is installed, for the bundled runtime.", repairable=True),
     Check("java", "Java 8 or later is installed or will be, if the host runs ZooKeeper or Marathon."),
     Check("docker", "Docker is installed or will be, if an agent runs Docker containers."),

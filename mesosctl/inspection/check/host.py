@@ -9,11 +9,11 @@ from collections.abc import Iterator
 from mesosctl.engine.lock_holder import UNLOCK
 from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.model import Role, SelinuxMode
-from mesosctl.tasks import components, java
+from mesosctl.tasks import components, java, tools
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.mesos import clusterd, interpreter
-from mesosctl.tasks.mesos.python import python_of, runs_bundled
+from mesosctl.tasks.mesos.python import advice, python_of, runs_bundled
 
 SYSTEM_MB = 256
 """Memory that the system itself needs."""
@@ -22,11 +22,21 @@ DISK_LEAST_MB = 500
 DISK_ENOUGH_MB = 2048
 OLDEST_JAVA = 8
 """ZooKeeper 3.6 to 3.9 needs Java 8 or later."""
+HARDENING = {
+    "fapolicyd": (
+        "fapolicyd is running, and by default denies programs and libraries that no rpm installed",
+        "add rules to /etc/fapolicyd/rules.d that allow /opt/mesos, /opt/zookeeper and the agents' sandboxes",
+    ),
+    "fips": (
+        "FIPS mode is on, in which mesosctl is not tested and its cryptography is not validated",
+        "try one host first, with mesosctl verify",
+    ),
+}
 
 
 def findings(view: HostView) -> Iterator[CheckResult]:
     """The results for one host."""
-    for look in (_lock, _os, _python, _java, _docker, _memory, _disk, _cgroups, _selinux):
+    for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _cgroups, _selinux):
         yield look(view)
 
 
@@ -59,6 +69,21 @@ def _os(view: HostView) -> CheckResult:
     return view.ok("os", f"{name}, {facts.package_manager}, {facts.init}, {facts.architecture}")
 
 
+def _tools(view: HostView) -> CheckResult:
+    if missing := tools.missing_packages(view.cluster, view.facts):
+        fix = "bootstrap installs what is missing, and so does mesosctl check --fix"
+        return view.warning("tools", f"not installed yet: {', '.join(missing)}", fix)
+    return view.ok("tools", "installed")
+
+
+def _hardening(view: HostView) -> CheckResult:
+    active = [advice for name, advice in HARDENING.items() if name in view.facts.hardening]
+    if not active:
+        return view.ok("hardening", "neither fapolicyd nor FIPS mode is on")
+    messages, fixes = zip(*active, strict=True)
+    return view.warning("hardening", "; ".join(messages), "; ".join(fixes))
+
+
 def _python(view: HostView) -> CheckResult:
     wanted = python_of(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
@@ -76,6 +101,8 @@ def _python(view: HostView) -> CheckResult:
     if not present:
         fix = "bootstrap installs it, and so does mesosctl check --fix"
         return view.warning("python", f"there is no {wanted.path.rpartition('/')[2]} yet", fix)
+    if poor := advice(view.facts):
+        return view.warning("python", *poor)
     return view.ok("python", present)
 
 

@@ -9,7 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster, Host, SelinuxMode
 from mesosctl.resources.types import Packages, Resource, Service
-from mesosctl.tasks import Stage, hosts_file, selinux
+from mesosctl.tasks import Stage, hosts_file, selinux, tools
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.mesos.python import python_of
 from mesosctl.tasks.proxy import ca
@@ -64,6 +64,7 @@ def _selinux(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 
 _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
+    "tools": tools.resources,
     "python": _python,
     "time-sync": _time_sync,
     "names": _names,

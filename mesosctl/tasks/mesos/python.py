@@ -12,6 +12,10 @@ from mesosctl.model.distribution import MesosTarball, Platform
 from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
 
 OLDEST = (3, 11)
+RHEL_PACKAGES = ("python3.12", "python3.11")
+"""Those of RHEL 8 and 9. Red Hat retired python3.11 in May 2026."""
+PYTHON_312_SINCE = {8: 10, 9: 4}
+"""The first minor release that has python3.12, by major release."""
 
 
 class Python(NamedTuple):
@@ -43,8 +47,22 @@ def python_of(facts: Facts) -> Python | None:
     """The interpreter for the runtime, or None if neither the host nor its release has one."""
     packaged = _packaged(facts)
     for found in _present(facts):
+        if _has_choice(facts) and (name := found.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
+            return found._replace(package=name)
         return packaged if packaged and found.path == packaged.path else found
     return packaged
+
+
+def advice(facts: Facts) -> tuple[str, str] | None:
+    """Why the runtime's Python on a host is a poor choice, and what to do about it; None if it is a good one."""
+    python = python_of(facts)
+    version = dict(facts.pythons).get(python.path, "") if python else ""
+    then = "then run mesosctl bootstrap, which moves the runtime to it"
+    if python and version and python.package == "python3.11" and _has_choice(facts):
+        return f"{version} no longer gets security fixes from Red Hat", f"dnf install python3.12, {then}"
+    if re.search(r"\d(a|b|rc)\d", version):
+        return f"{version} is a pre-release", f"install a final release as python3.12 or later, {then}"
+    return None
 
 
 def platform_of(host: Host, facts: Facts) -> Platform | None:
@@ -64,10 +82,19 @@ def _present(facts: Facts) -> Iterator[Python]:
             yield Python(path, number)
 
 
+def _has_choice(facts: Facts) -> bool:
+    """Whether the system is one that has the RHEL_PACKAGES."""
+    return facts.family == "redhat" and facts.os_version.partition(".")[0] in map(str, PYTHON_312_SINCE)
+
+
 def _packaged(facts: Facts) -> Python | None:
-    """The first package of the release that is new enough. Packages: Debian and Ubuntu `python3`; Ubuntu 22.04's, RHEL
-    8's and 9's and Amazon Linux 2023's `python3.11`."""
-    release = int(facts.os_version.partition(".")[0] or 0)
+    """The package to install. The repositories of an old minor release of RHEL may be held to that release."""
+    major, _, minor = facts.os_version.partition(".")
+    release = int(major or 0)
+    if _has_choice(facts):
+        is_old = minor.isdigit() and int(minor) < PYTHON_312_SINCE[release]
+        package = facts.offered_python or ("python3.11" if is_old else "python3.12")
+        return Python(f"/usr/bin/{package}", (3, int(package.rpartition(".")[2])), package)
     if facts.os_id == "debian":
         number = {12: 11, 13: 13}.get(release)
         package = "python3"
@@ -75,7 +102,7 @@ def _packaged(facts: Facts) -> Python | None:
         number = {22: 11, 24: 12, 26: 14}.get(release)
         package = "python3.11" if release == 22 else "python3"
     elif facts.family == "redhat" and facts.os_id != "fedora":
-        number = {8: 11, 9: 11, 10: 12, 2023: 11}.get(release)
+        number = {10: 12, 2023: 11}.get(release)
         package = "python3" if release == 10 else "python3.11"
     else:
         return None

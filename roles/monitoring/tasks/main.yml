@@ -2,6 +2,6 @@
 - name: Run the node exporter, and Prometheus on hosts with the role
   mesosctl_chapters:
     inventory: "{{ monitoring_inventory }}"
-    chapters: [identity, monitoring_service]
+    chapters: [tools, identity, monitoring_service]
     start: true
     step_timeout: "{{ monitoring_step_timeout }}"
