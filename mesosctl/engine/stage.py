@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from mesosctl.engine import rolling
+from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import Run
 from mesosctl.model import Host, Role
 from mesosctl.resources.program import Mode
@@ -60,9 +60,12 @@ class StageRun:
 
     def _at_once(self, hosts: Sequence[Host]) -> None:
         def apply(host: Host) -> None:
-            self.run.apply(host, self.name, self.resources[host.name], self.mode, unlock=self.last)
+            resources = self.resources[host.name]
+            with login_proof.around(self.run, host, self.name, resources if self.mode.write else ()):
+                self.run.apply(host, self.name, resources, self.mode, unlock=self.last)
 
-        self.run.on_hosts(self.name, hosts, apply)
+        for wave in login_proof.waves(self.run, hosts, self.resources) if self.mode.write else [hosts]:
+            self.run.on_hosts(self.name, wave, apply)
 
     def _hosts(self) -> list[Host]:
         return [host for host in self.run.alive if self.resources.get(host.name)]

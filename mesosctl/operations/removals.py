@@ -1,4 +1,4 @@
-"""Finds packages that an installation would remove from hosts, before a run changes anything.
+"""Finds packages that an installation would remove from hosts or upgrade, before a run changes anything.
 
 The hosts' package managers report them from their present package lists (`removals.sh`). For a package that no list has
 yet, nothing can be foreseen. The installation itself removes only what was foreseen and accepted
@@ -26,11 +26,8 @@ SOFTWARE = tasks.stage("packages")
 """The stage that installs packages."""
 
 
-def gather_packages(run: Run, *, told: bool = False) -> None:
-    """Add `Facts.packages` to the facts of the run's hosts. A host that fails drops out of the run.
-
-    With `told` the report has a note on each host where something cannot be foreseen.
-    """
+def gather_packages(run: Run) -> None:
+    """Add `Facts.packages` to the facts of the run's hosts. A host that fails drops out of the run."""
 
     def work(host: Host) -> None:
         facts = run.facts[host.name]
@@ -39,15 +36,22 @@ def gather_packages(run: Run, *, told: bool = False) -> None:
         def execute(program: str, on_line: Callable[[str], None]) -> None:
             run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
 
-        found = foresee(host, wanted, execute)
-        run.facts[host.name] = replace(facts, packages=found)
-        if told and found.unforeseen:
-            run.report.hosts[host.name].notes.append(
-                f"whether {', '.join(found.unforeseen)} would replace other packages is unknown until the package "
-                "lists are downloaded; bootstrap removes none"
-            )
+        run.facts[host.name] = replace(facts, packages=foresee(host, wanted, execute))
 
     run.on_hosts(FACTS_STAGE, run.alive, work, told=False)
+
+
+def announce(run: Run) -> None:
+    """Note in the report of a dry run which other packages will be upgraded, and what cannot be foreseen."""
+    for host in run.alive:
+        packages, notes = run.facts[host.name].packages, run.report.hosts[host.name].notes
+        if packages.upgraded:
+            notes.append(f"the installation will also upgrade {', '.join(packages.upgraded)}")
+        if packages.unforeseen:
+            notes.append(
+                f"whether {', '.join(packages.unforeseen)} would replace or upgrade other packages is unknown until "
+                "the package lists are downloaded; bootstrap removes none"
+            )
 
 
 def foresee(host: Host, wanted: Sequence[Resource], execute: Execute) -> PackageFacts:
@@ -70,6 +74,7 @@ def read(answer: PrintedValues) -> PackageFacts:
     return PackageFacts(
         removed=tuple(answer.first("removed").split()),
         removed_for=tuple(answer.first("removed_for").split()),
+        upgraded=tuple(answer.first("upgraded").split()),
         unforeseen=tuple(answer.first("unforeseen").split()),
     )
 

@@ -89,7 +89,9 @@ def execute(
     if source:
         source.gather_packages(run, steps)
     elif guarded and removals.SOFTWARE.name in (step.stage.name for step in steps):
-        removals.gather_packages(run, told=not mode.write)
+        removals.gather_packages(run)
+    if not mode.write:
+        removals.announce(run)
     others = other_members(run.cluster, run.hosts) if guarded else []
     seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
     if not guarded and any("zookeeper_service" in step.stage.tasks for step in steps):

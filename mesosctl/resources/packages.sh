@@ -37,9 +37,9 @@ manage() {
 	esac
 }
 
-# removals MANAGER VERB NAMES: prints the packages that `install` or `remove` would remove, without NAMES themselves.
-# Changes nothing and fetches nothing. Fails if the package manager cannot tell.
-removals() {
+# rehearse MANAGER VERB NAMES: sets _told to what `install` or `remove` would do. Changes nothing and fetches nothing.
+# Fails if the package manager cannot tell.
+rehearse() {
 	case $1 in
 	apt) _told=$(apt-get $(source_options apt) -s -q "$2" --no-install-recommends $3 2>&1) || return 1 ;;
 	*)
@@ -48,7 +48,32 @@ removals() {
 		case $_told in *"Transaction Summary"*) ;; *) return 1 ;; esac
 		;;
 	esac
-	printf '%s\n' "$_told" | awk -v names=" $3 " '
+}
+
+# removals MANAGER VERB NAMES: prints the packages that `install` or `remove` would remove, without NAMES themselves.
+removals() { rehearse "$@" && removed "$3"; }
+
+# upgraded: prints the installed packages that the last rehearsal would upgrade.
+upgraded() {
+	printf '%s\n' "$_told" | awk '
+		$1 == "Inst" && $3 ~ /^\[/ { print $2 }
+		/^[A-Z][a-z ]*:$/ { upgrading = /^Up(grad|dat)ing/; next }
+		/^ *$/ || /^Transaction/ { upgrading = 0 }
+		upgrading && /^ [^ ]/ { print $1 }' | tr '\n' ' '
+}
+
+# openssh_for MANAGER UPGRADED: prints the versions of OpenSSH that have to be installed along with these upgrades. Up to
+# RHEL 9.3, ssh and sshd refuse to run with a newer OpenSSL, but their rpms do not say so. Only with a version does
+# `install` upgrade a package whatever dnf.conf says.
+openssh_for() {
+	case "$1: $2 " in dnf:*" openssl-libs "*) ;; *) return 0 ;; esac
+	timeout 120 dnf $(source_options dnf) -C -q repoquery --upgrades --latest-limit=1 openssh-server openssh-clients 2>/dev/null |
+		grep '^openssh-'
+}
+
+# removed NAMES: prints the packages that the last rehearsal would remove, without NAMES.
+removed() {
+	printf '%s\n' "$_told" | awk -v names=" $1 " '
 		$1 == "Remv" || $1 == "Purg" { gone($2) }
 		/^[A-Z][a-z ]*:$/ { removing = /^Removing/ && !/unused/; next }
 		/^ *$/ || /^Transaction/ { removing = 0 }
@@ -70,9 +95,14 @@ apt_update() {
 # add INDEX MANAGER NAMES SPARED: installs packages, and removes none but those in SPARED.
 add() {
 	if [ "$2" != apt ]; then
+		_sshd=
+		if [ "$2" = dnf ]; then
+			patiently "$1" manage dnf makecache || return
+			! rehearse dnf install "$3" || _sshd=$(openssh_for dnf "$(upgraded)")
+		fi
 		# the protection holds against packages that replace others, too
 		_kept=$(rpm -qa --qf '%{NAME}\n' | awk -v spared=" gpg-pubkey $4 " '!index(spared, " " $1 " ") && !seen[$1]++' | tr '\n' ,)
-		patiently "$1" manage "$2" install --setopt="protected_packages=$_kept" $3
+		patiently "$1" manage "$2" install --setopt="protected_packages=$_kept" $3 $_sshd
 		return
 	fi
 	_only=--no-remove

@@ -31,7 +31,7 @@ VARIABLES = {
         "HOST_AUTHORITY",
         "OTHER_AUTHORITY",
     ),
-    "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "NO_SPACE", "EXIT_STATUS"),
+    "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "LOGIN_LOST", "NO_SPACE", "EXIT_STATUS"),
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""

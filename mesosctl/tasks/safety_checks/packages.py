@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from dataclasses import replace
 
 from mesosctl.facts import Facts, PackageFacts
 from mesosctl.model import Cluster
@@ -13,7 +14,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     found: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and facts[host.name].packages.removed:
-            found.setdefault(facts[host.name].packages, []).append(host.name)
+            found.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
     for packages, names in found.items():
         yield Refusal(
             f"package-removal:{','.join(packages.removed)}",

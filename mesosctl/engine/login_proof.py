@@ -1,0 +1,105 @@
+"""Proves that a host still accepts SSH logins after its packages have changed.
+
+An upgraded library can break sshd while the run's own connection goes on working. So a second login is tried while the
+first is open, and hosts whose libraries may be upgraded wait for a canary of their kind.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+
+from mesosctl.engine.run import Run
+from mesosctl.model import Host
+from mesosctl.report import Status
+from mesosctl.resources.program import assemble
+from mesosctl.resources.types import Packages, PackageVersions, Resource
+from mesosctl.transport import TransportError
+
+LOGIN_LOST = "login-lost"
+TIMEOUT = 60.0
+
+
+def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Resource]]) -> list[list[Host]]:
+    """The hosts that go first, and those that wait for a host with the same system and the same upgrades."""
+    first: list[Host] = []
+    waiting: list[Host] = []
+    kinds: set[object] = set()
+    for host in hosts:
+        facts = run.facts.get(host.name)
+        if facts and _packages(resources[host.name]):
+            # Debian's packages declare which libraries they work with, so only a known upgrade is worth the wait.
+            is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
+            kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
+            (waiting if is_at_risk and kind in kinds else first).append(host)
+            kinds.add(kind)
+        else:
+            first.append(host)
+    return [first, waiting]
+
+
+@contextmanager
+def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> Iterator[None]:
+    """Guard a block that applies resources to a host. Raises TransportError."""
+    packages = _packages(resources)
+    if not packages:
+        yield
+        return
+    _hold_back(run, host, packages)
+    results, ids = run.at(host, stage).results, {item.id for item in packages}
+    try:
+        yield
+    except TransportError as error:
+        # a failed installation may have upgraded some packages, too
+        touched = any(each.resource in ids and each.status in (Status.CHANGED, Status.FAILED) for each in results)
+        if touched and any(each.status is Status.FAILED for each in results):
+            _log_in(run, host, f"\nThe stage failed, too: {error.what}")
+        raise
+    if any(each.resource in ids and each.status is Status.CHANGED for each in results):
+        _log_in(run, host)
+
+
+def _packages(resources: Sequence[Resource]) -> list[Resource]:
+    return [item for item in resources if isinstance(item, Packages | PackageVersions)]
+
+
+def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
+    lost = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
+    if lost and any(each.status is Status.PENDING for each in run.dry_run(host, packages).results.values()):
+        raise TransportError(
+            "held-back",
+            f"no packages were changed, because {lost} accepts no SSH login since it got its own",
+            host=host.name,
+            fix=f"repair {lost}, and apply the same remedy here before you run this again",
+        )
+
+
+def _log_in(run: Run, host: Host, besides: str = "") -> None:
+    try:
+        connection = run.transport.connect(host)
+        try:
+            connection.run(assemble([], nonce=secrets.token_hex(8), write=False), lambda line: None, timeout=TIMEOUT)
+        finally:
+            connection.close()
+    except TransportError as error:
+        if error.cause == "interrupted":
+            raise
+        facts = run.facts.get(host.name)
+        upgrade = "apt-get install openssh-server" if facts and facts.family == "debian" else "dnf upgrade 'openssh*'"
+        raise TransportError(
+            LOGIN_LOST,
+            f"a new SSH login fails since packages were changed: {error.what}{_complaint(run, host)}{besides}",
+            host=host.name,
+            fix=f"keep any open SSH session to this host. There, or on its console, run `sshd -t`, `{upgrade}` and "
+            "`systemctl restart sshd`. Do not run this again until you can log in: other hosts would be next",
+        ) from None
+
+
+def _complaint(run: Run, host: Host) -> str:
+    """What sshd says about itself, asked over the connection that is still open."""
+    with suppress(TransportError):
+        done = run.connection(host).run("PATH=$PATH:/usr/sbin; sshd -t\n", lambda line: None, timeout=TIMEOUT)
+        if done.exit_status:
+            return f"\nsshd -t: {done.errors.strip()}"
+    return ""
