@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import os
+import shutil
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -16,10 +17,13 @@ from pathlib import Path
 
 import pytest
 
+import mesosctl
 from mesosctl.lab import ImageKind, Lab, Release, lifecycle
 from mesosctl.lab.docker import DockerEngine, DockerError
 from mesosctl.lab.image import ensure
 from mesosctl.lab.state import Progress
+from mesosctl.tasks.zookeeper import package
+from tests.cluster import zookeeper_release
 from tests.cluster.proxy_site import Site
 from tests.conftest import temporary_lab
 
@@ -48,6 +52,19 @@ def serve(lab: Lab, site: Site, key: str = "docker") -> None:
         stable.parent.mkdir(parents=True)
         stable.symlink_to(site.folder / "rpms/docker")
     (site.folder / "docker/linux/centos/gpg").write_bytes((site.folder / "rpms/keys" / key).read_bytes())
+
+
+def mirror_zookeeper(mirror: Path, code: Path) -> None:
+    """Fill a mirror with a stand-in for the pinned release, which the tests cannot download.
+
+    mesosctl rejects it, so `code` gets a copy of the package that differs in nothing but the pinned checksum.
+    """
+    folder = mirror / f"zookeeper-{package.PINNED_VERSION}"
+    folder.mkdir(parents=True)
+    digest = hashlib.sha256(zookeeper_release.make(folder, package.PINNED_VERSION).read_bytes()).hexdigest()
+    shutil.copytree(Path(mesosctl.__file__).parent, code / "mesosctl")
+    module = code / "mesosctl/tasks/zookeeper/package.py"
+    module.write_text(module.read_text().replace(package.PINNED_SHA256, digest))
 
 
 def _ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: Release, *, firewalld: bool) -> str:

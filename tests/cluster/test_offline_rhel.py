@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import hashlib
 import json
 import shutil
 import tarfile
@@ -13,19 +12,19 @@ import pytest
 
 from mesosctl.distribution.offline import contents
 from mesosctl.errors import ExitCode
-from tests.cluster import zookeeper_release
 from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import cluster_on
-from tests.cluster.rhel import RPMS, rhel_lab
+from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab
 from tests.cluster.test_offline import app_file
-from tests.cluster.test_rhel import ENGINE, REPOSITORY, packages, write
+from tests.cluster.test_rhel import ENGINE, REPOSITORY, SSH_VERSIONS, TOOLS, packages, write
 from tests.demo import get
 from tests.repositories import needs_dnf, rpm_repository, served
 
 pytestmark = [pytest.mark.slow, needs_dnf]
 
 SOURCES = "find /etc/yum.repos.d /etc/dnf /etc/pki -type f -exec sha256sum {} + | sort"
-CREATE = ("bundle", "create", "--repo", "rocky.repo")
+CREATE = ("bundle", "create", "--repo", "rocky.repo", "--package", "python3.11")
+"""Release 9.3 has no python3.12."""
 
 
 @pytest.fixture
@@ -51,9 +50,9 @@ def cluster(state_home: None, server: str, tmp_path: Path, monkeypatch: pytest.M
         Path("rocky.repo").write_text(repository)
         write(cluster, "/etc/yum.repos.d/rocky.repo", repository)
         cluster.sh("h1", "! dnf -q makecache")
-        release = zookeeper_release.make(site)
-        tarball = {"location": f"{server}/{release.name}", "sha256": hashlib.sha256(release.read_bytes()).hexdigest()}
-        settings = {"docker": {"repository": server}, "zookeeper": {"tarball": tarball}, "selinux": "disabled"}
+        cluster.code = tmp_path
+        mirror_zookeeper(site, cluster.code)
+        settings = {"docker": {"repository": server}, "zookeeper": {"mirror": server}, "selinux": "disabled"}
         cluster.edit(lambda document: document.update(settings, bundle="fleet.tar"))
         yield cluster
 
@@ -61,7 +60,7 @@ def cluster(state_home: None, server: str, tmp_path: Path, monkeypatch: pytest.M
 def test_from_a_bare_host_to_an_app(cluster: Cluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     app, before = str(app_file(cluster, tmp_path, monkeypatch)), cluster.sh("h1", SOURCES)
     said = cluster.mesosctl(*CREATE, "--dry-run", expect=ExitCode.CHANGES_PENDING).stdout
-    assert "rocky:9 x86_64: 8 packages to download" in said
+    assert "rocky:9 x86_64: 15 packages to download" in said
     assert not list(tmp_path.glob("fleet.tar*"))
     with monkeypatch.context() as other_machine:
         other_machine.setenv("XDG_STATE_HOME", str(tmp_path / "elsewhere"))
@@ -71,7 +70,8 @@ def test_from_a_bare_host_to_an_app(cluster: Cluster, tmp_path: Path, monkeypatc
     cluster.mesosctl("check")
     cluster.mesosctl("plan", expect=ExitCode.CHANGES_PENDING)
     cluster.mesosctl("bootstrap", "--bundle", "fleet.tar", "--yes")
-    assert packages(cluster) == [*ENGINE, "java-17-openjdk-headless", "python3.11"]
+    assert packages(cluster) == sorted([*ENGINE, *TOOLS, "java-17-openjdk-headless", "python3.11"])
+    assert cluster.sh("h1", SSH_VERSIONS) == "3.5.1 9.9 "
     assert cluster.sh("h1", SOURCES) == before
     assert cluster.changed("bootstrap", "--yes") == []
 
@@ -83,7 +83,7 @@ def test_from_a_bare_host_to_an_app(cluster: Cluster, tmp_path: Path, monkeypatc
     eventually(lambda: not cluster.broken(), 180)
 
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    assert packages(cluster) == []
+    assert packages(cluster) == TOOLS
 
 
 def test_mesos_from_a_repository_on_a_host_with_older_packages(cluster: Cluster, server: str, tmp_path: Path) -> None:

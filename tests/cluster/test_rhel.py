@@ -2,24 +2,24 @@
 
 from __future__ import annotations
 
-import hashlib
 import re
 from collections.abc import Iterator
-from contextlib import ExitStack
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.lab import ImageKind, Lab, load
+from mesosctl.lab import load
 from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import File
-from tests.cluster import proxy_site, zookeeper_release
+from mesosctl.tasks.zookeeper.package import PINNED_SHA256, PINNED_VERSION
+from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster, eventually
-from tests.cluster.labs import cluster_of
+from tests.cluster.labs import initialized
 from tests.cluster.proxy_site import Site
-from tests.cluster.rhel import rhel_lab, serve
+from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve
 from tests.demo import APP, get
 
 pytestmark = pytest.mark.hosts
@@ -32,7 +32,9 @@ gpgcheck=1
 gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
 """
 ENGINE = ["container-selinux", "containerd.io", "docker-ce", "docker-ce-cli"]
-OTHERS = ["java-17-openjdk-headless", "python3.11", "socat"]
+TOOLS = ["gzip", "tar"]
+OTHERS = ["java-17-openjdk-headless", "openssl", "python3.11", "socat", *TOOLS]
+SSH_VERSIONS = "rpm -q --qf '%{VERSION} ' openssl-libs openssh-server"
 DNF, DOCKER, SELINUX = "/etc/dnf/dnf.conf", "/etc/yum.repos.d/docker-ce.repo", "/etc/selinux/config"
 SYSCONFIG = "/etc/sysconfig/docker"
 OWN_UNIT = "/etc/systemd/system/docker.service.d/own.conf"
@@ -40,15 +42,10 @@ OWN_UNIT = "/etc/systemd/system/docker.service.d/own.conf"
 
 @pytest.fixture(scope="module")
 def made(state_home: None, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """One host with all roles."""
-    with ExitStack() as stack:
-
-        def make_lab(name: str, hosts: int, kind: ImageKind) -> Lab:
-            return stack.enter_context(rhel_lab(name, hosts))
-
-        roles = {"h1": "zookeeper master marathon agent"}
-        folder = tmp_path_factory.mktemp("rhel")
-        yield stack.enter_context(cluster_of(make_lab, "rhel", roles, ImageKind.PLAIN, folder))
+    """One host with all roles, in the secured inventory that `init` writes."""
+    with rhel_lab("rhel", 1) as lab:
+        inventory = tmp_path_factory.mktemp("rhel") / "inventory.yaml"
+        yield initialized(lab, {"h1": "zookeeper master marathon agent"}, inventory)
 
 
 @pytest.fixture(scope="module")
@@ -63,11 +60,11 @@ def site(made: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Si
 
 @pytest.fixture(scope="module")
 def host(made: Cluster, site: Site, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
-    """The host with the distribution's repository, held to a minor release as RHEL's subscriptions can; declared are a
-    proxy, a mirror of Docker's repository, and a release of ZooKeeper."""
+    """The host with the distribution's repository, held to a minor release as RHEL's subscriptions can. The inventory
+    only gains the way to the local mirrors: their addresses and the proxy."""
     server, proxy = f"{site.outside}:{site.web_port}", f"http://{site.outside}:{site.gate_port}"
-    release = zookeeper_release.make(tmp_path_factory.mktemp("release"))
-    digest = hashlib.sha256(release.read_bytes()).hexdigest()
+    made.code = tmp_path_factory.mktemp("code")
+    mirror_zookeeper(site.folder / "apache", made.code)
 
     def declare(document: dict[str, Any]) -> None:
         document["proxy"] = {
@@ -77,12 +74,11 @@ def host(made: Cluster, site: Site, tmp_path_factory: pytest.TempPathFactory) ->
             "password": "env:GATE_PASSWORD",
         }
         document["docker"] = {"repository": f"http://{server}/docker"}
-        document["zookeeper"] = {"tarball": {"location": str(release), "sha256": digest}}
-        document["selinux"] = "disabled"
+        document.setdefault("zookeeper", {})["mirror"] = f"http://{server}/apache"
 
     made.edit(declare)
     write(made, "/etc/yum.repos.d/rocky.repo", REPOSITORY.format(server=server))
-    write(made, "/etc/dnf/vars/releasever", "9.4\n")
+    write(made, "/etc/dnf/vars/releasever", "9.3\n")
     return made
 
 
@@ -106,9 +102,9 @@ def write(cluster: Cluster, path: str, content: str) -> None:
 
 
 def packages(cluster: Cluster) -> list[str]:
-    """What rpm has installed, without keys and the release itself."""
+    """What rpm has installed, without keys and what the image came with."""
     names = cluster.sh("h1", "rpm -qa --qf '%{NAME}\\n'").split()
-    return sorted(set(names) - {"gpg-pubkey", "rocky-release"})
+    return sorted(set(names) - {"gpg-pubkey", "rocky-release", "openssl-libs", "openssh-server"})
 
 
 def kept(cluster: Cluster) -> str:
@@ -120,9 +116,17 @@ def kept(cluster: Cluster) -> str:
 
 def test_the_host_is_fit_and_its_sources_are_reached(host: Cluster, site: Site) -> None:
     findings = {found["check"]: found for found in host.report("check")["findings"]}
-    assert "rocky 9.4, dnf" in findings["os"]["message"]
+    assert "rocky 9.3, dnf" in findings["os"]["message"]
+    assert findings["tools"]["message"] == "not installed yet: tar, gzip"
     assert "there is no python3.11 yet" in findings["python"]["message"]
     assert findings["package-source"]["message"] == f"{site.outside}:{site.web_port} reached through the declared proxy"
+
+
+def test_only_apaches_file_is_the_pinned_release(host: Cluster, site: Site) -> None:
+    said = replace(host, code=None).mesosctl("bootstrap", "--yes", expect=ExitCode.FAILED).stderr
+    assert f"but that of ZooKeeper {PINNED_VERSION} is {PINNED_SHA256}" in said
+    assert site.way("/apache/") == "proxy"
+    assert packages(host) == []
 
 
 def test_a_wrong_key_stops_the_run(host: Cluster, before: str) -> None:
@@ -143,8 +147,23 @@ def test_replaced_packages_are_kept(host: Cluster, site: Site) -> None:
     host.sh("h1", "dnf -q -y remove docker-engine")
 
 
+def test_a_lost_login_is_noticed(host: Cluster) -> None:
+    """With OpenSSH held back, the upgrade of OpenSSL locks everybody out."""
+    host.sh("h1", f"dnf -q makecache && echo 'excludepkgs=openssh*' >>{DNF}")
+    said = host.mesosctl("bootstrap", "--yes", "--limit", "packages", expect=ExitCode.FAILED).stdout
+    assert "login-lost: a new SSH login fails since packages were changed" in said
+    host.sh("h1", f"sed -i /^excludepkgs/d {DNF} && dnf -q -y upgrade 'openssh*'")  # as the message advises
+    host.mesosctl("exec", "true")
+
+    host.sh("h1", f"rpm -e python3.11 && rpm -U --oldpackage --nosignature {RPMS}/installed/*.rpm")
+    assert host.sh("h1", SSH_VERSIONS) == "3.0.7 8.7 "
+    said = host.mesosctl("plan", expect=ExitCode.CHANGES_PENDING).stdout
+    assert "the installation will also upgrade openssh-server, openssl-libs" in said
+
+
 def test_bootstrap_takes_everything_from_dnf_through_the_proxy(cluster: Cluster, site: Site) -> None:
-    assert packages(cluster) == ENGINE + OTHERS
+    assert packages(cluster) == sorted(ENGINE + OTHERS)
+    assert cluster.sh("h1", SSH_VERSIONS) == "3.5.1 9.9 "
     assert site.way("/rocky/") == "proxy"
     assert site.way("/docker/linux/centos/9/x86_64/stable/") == "proxy"
     assert site.way("/docker/linux/centos/gpg") == "proxy"
@@ -164,10 +183,13 @@ def test_an_app_runs(cluster: Cluster) -> None:
     address = cluster.lab.host("h1").address
     port = cluster.sh("h1", "docker ps --format '{{.Ports}}'").partition("->")[0].rpartition(":")[2]
     assert "nginx" in get(f"http://{address}:{port}")
+    cluster.mesosctl("status")
 
 
 @pytest.mark.slow
 def test_verify_finds_what_is_broken(cluster: Cluster) -> None:
+    cluster.edit(lambda document: document.update(selinux="disabled"))  # as this kernel has it
+    cluster.mesosctl("bootstrap", "--yes")
     eventually(lambda: not cluster.broken(), 180)
     rounds = [
         {
@@ -217,11 +239,11 @@ def test_a_file_that_dnf_rejects_stays_as_it_was(cluster: Cluster, path: str, co
 
 def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
     shown = cluster.report("proxy", "show")["hosts"]["h1"]
-    assert {setting["tool"] for setting in shown} == {"profile", "wget", "dnf", "docker", "sudo"}
+    assert {setting["tool"] for setting in shown} == {"profile", "dnf", "docker", "sudo"}
     ways = {
         (route["tool"], route["way"]) for route in cluster.report("proxy", "test", "http://example.com/")["hosts"]["h1"]
     }
-    assert ways == {(tool, "proxy") for tool in ("curl", "wget", "dnf", "python", "docker")}
+    assert ways == {(tool, "proxy") for tool in ("curl", "dnf", "python", "docker")}
 
     cluster.mesosctl("proxy", "unset", "--yes")
     assert "proxy" not in cluster.sh("h1", f"cat {DNF} {DOCKER}")
@@ -236,7 +258,7 @@ def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
 
 def test_reset_leaves_nothing(cluster: Cluster, before: str) -> None:
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    assert packages(cluster) == []
+    assert packages(cluster) == TOOLS
     assert kept(cluster) == before
     assert (
         cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")

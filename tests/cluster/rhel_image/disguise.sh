@@ -3,15 +3,15 @@
 set -eu
 cat >/usr/lib/os-release <<'END'
 NAME="Rocky Linux"
-VERSION="9.4 (Blue Onyx)"
+VERSION="9.3 (Blue Onyx)"
 ID="rocky"
 ID_LIKE="rhel centos fedora"
-VERSION_ID="9.4"
+VERSION_ID="9.3"
 PLATFORM_ID="platform:el9"
-PRETTY_NAME="Rocky Linux 9.4 (Blue Onyx)"
+PRETTY_NAME="Rocky Linux 9.3 (Blue Onyx)"
 CPE_NAME="cpe:/o:rocky:rocky:9::baseos"
 END
-echo 'Rocky Linux release 9.4 (Blue Onyx)' >/etc/rocky-release
+echo 'Rocky Linux release 9.3 (Blue Onyx)' >/etc/rocky-release
 ln -s rocky-release /etc/redhat-release
 ln -s rocky-release /etc/system-release
 
@@ -58,6 +58,10 @@ exec /usr/libexec/platform-python "$@"
 END
 chmod 0755 /usr/bin/python3
 
-rpm --install --nosignature /srv/rpms/rocky/rocky-release.rpm
+rpm --install --nosignature /srv/rpms/rocky/rocky-release.rpm /srv/rpms/installed/*.rpm
+
+# A minimal installation lacks these; container images may lack gzip, too.
+cd /usr/bin
+rm -f tar gzip gunzip zcat bzip2 unzip wget git socat nc rsync lsof perl
 
 rm -rf /usr/bin/apt* /usr/bin/dpkg* /usr/lib/apt /etc/apt /etc/debian_version

@@ -2,7 +2,7 @@
 # Makes, of what Debian's packages installed here, signed rpms under the names that they have on the RHEL family:
 # /rpms/rocky and /rpms/docker are repositories, /rpms/keys has the public keys, and one that signed nothing.
 set -eu
-mkdir -p /rpms/rocky /rpms/docker /rpms/keys
+mkdir -p /rpms/installed /rpms/rocky /rpms/docker /rpms/keys
 for key in rocky docker stranger; do
 	gpg --batch --quiet --passphrase '' --quick-generate-key "$key (made for a test)" rsa3072 sign never
 	gpg --batch --armor --export "$key" >/rpms/keys/$key
@@ -42,7 +42,29 @@ rpm rocky java-17-openjdk-headless "$(version $jre)" 'Provides: java-headless = 
 rpm rocky socat "$(version socat)" '' </dev/null
 
 echo /usr/bin/python3.11 >/tmp/python3.11
-rpm rocky python3.11 "$(version python3.11-minimal)" '' </dev/null
+rpm rocky python3.11 "$(version python3.11-minimal)" 'Requires: openssl-libs >= 3.5' </dev/null
+
+for name in tar gzip; do
+	echo /usr/bin/$name >/tmp/$name
+	rpm rocky $name "$(version $name)" '' </dev/null
+done
+
+# Up to release 9.3, sshd ends every login once OpenSSL is newer than the one it was built with. Scripts imitate that.
+: >/tmp/openssl-libs
+: >/tmp/openssh-server
+rpm rocky openssl-libs 3.0.7 '' </dev/null
+rpm rocky openssh-server 8.7 '' </dev/null
+mv /rpms/rocky/openssl-libs.rpm /rpms/rocky/openssh-server.rpm /rpms/installed
+rpm rocky openssl-libs 3.5.1 '' <<'E2'
+%posttrans
+[ -e /usr/share/openssh-9.9 ] || { echo 'DenyUsers *' >/etc/ssh/sshd_config.d/mismatch.conf && systemctl restart ssh; }
+E2
+: >/usr/share/openssh-9.9
+echo /usr/share/openssh-9.9 >/tmp/openssh-server
+rpm rocky openssh-server 9.9 '' <<'E2'
+%posttrans
+rm -f /etc/ssh/sshd_config.d/mismatch.conf && systemctl restart ssh
+E2
 
 # Docker's own unit reads no file of variables.
 sed -i '/^EnvironmentFile=/d; s/ \$DOCKER_OPTS$//' /usr/lib/systemd/system/docker.service
@@ -64,8 +86,8 @@ rpm docker containerd.io "$(version containerd)" 'Requires: container-selinux, /
 [ "$1" != 0 ] || systemctl --now disable containerd.service || :
 E2
 
-# Without content: a dependency of Docker's packages in the distribution's repository, and the time service of bundles.
-for name in container-selinux chrony; do
+# Without content: a dependency of Docker's packages in the distribution's repository, and what else bundles contain.
+for name in container-selinux chrony diffutils findutils openssh-clients openssl; do
 	: >/tmp/$name
 	rpm rocky $name 1 'Epoch: 3' </dev/null
 done
@@ -76,6 +98,6 @@ rpm rocky docker-engine 1.13 '' </dev/null
 
 # Which release this is. It provides what the others need of the base system, and the image has it installed.
 : >/tmp/rocky-release
-rpm rocky rocky-release 9.4 "$(printf 'Provides: %s\n' 'system-release = 9.4' 'system-release(releasever) = 9' /bin/sh)" </dev/null
+rpm rocky rocky-release 9.3 "$(printf 'Provides: %s\n' 'system-release = 9.3' 'system-release(releasever) = 9' /bin/sh)" </dev/null
 
 for repository in rocky docker; do createrepo_c --quiet --simple-md-filenames /rpms/$repository; done
