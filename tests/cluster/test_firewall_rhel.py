@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-import hashlib
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from tests.cluster import proxy_site, zookeeper_release
+from tests.cluster import proxy_site
 from tests.cluster.labs import initialized
-from tests.cluster.rhel import rhel_lab, serve
+from tests.cluster.rhel import mirror_zookeeper, rhel_lab, serve
 from tests.cluster.test_rhel import REPOSITORY, write
 
 pytestmark = pytest.mark.slow
@@ -21,21 +20,20 @@ OPENSSL = "Name: openssl\nVersion: 3\nRelease: 1\nSummary: x\nLicense: x\nBuildA
 
 def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
     """The inventory only gains the key for the login, and the local mirrors."""
-    for name in ("site", "release"):
-        (tmp_path / name).mkdir()
-    release = zookeeper_release.make(tmp_path / "release")
+    (tmp_path / "site").mkdir()
     with rhel_lab("rhel-firewall", 1, firewalld=True) as lab, proxy_site.site(lab, tmp_path / "site") as site:
         cluster = initialized(lab, {"h1": "zookeeper master marathon agent"}, tmp_path / "inventory.yaml")
         serve(lab, site)
+        cluster.code = tmp_path
+        mirror_zookeeper(site.folder / "apache", cluster.code)
         server = f"{site.outside}:{site.web_port}"
         write(cluster, "/etc/yum.repos.d/rocky.repo", REPOSITORY.format(server=server))
         write(cluster, "/tmp/openssl.spec", OPENSSL)
         cluster.sh("h1", "cd /tmp && rpmbuild -bb -D '_topdir /tmp/rpm' openssl.spec && rpm -i rpm/RPMS/noarch/*.rpm")
 
         def use_mirrors(document: dict[str, Any]) -> None:
-            digest = hashlib.sha256(release.read_bytes()).hexdigest()
             document["docker"] = {"repository": f"http://{server}/docker"}
-            document["zookeeper"] = {"tarball": {"location": str(release), "sha256": digest}}
+            document.setdefault("zookeeper", {})["mirror"] = f"http://{server}/apache"
 
         cluster.edit(use_mirrors)
         assert cluster.sh("h1", "systemctl start firewalld && firewall-cmd --state") == "running\n"
