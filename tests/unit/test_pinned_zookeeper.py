@@ -19,6 +19,8 @@ from mesosctl.facts import assumed
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret, Zookeeper
 from mesosctl.model.distribution import Tarball
+from mesosctl.operations.upgrade import choice
+from mesosctl.operations.upgrade.package_versions import HostPackages
 from mesosctl.tasks.safety_checks import software
 from mesosctl.tasks.zookeeper import package
 from tests.ports import free_port
@@ -132,3 +134,9 @@ def test_does_not_replace_a_foreign_server_unasked(
 ) -> None:
     refusals = software.refusals(cluster(tmp_path, 1), {"z": replace(ROCKY, zookeeper=installed)})
     assert [refusal.id for refusal in refusals] == refused
+
+
+def test_is_the_only_version_that_an_upgrade_can_choose_without_a_package() -> None:
+    choice.refuse({"z": HostPackages()}, {"zookeeper": package.PINNED_VERSION})
+    with pytest.raises(MesosctlError, match=r"no zookeeper 3\.8\.4"):
+        choice.refuse({"z": HostPackages()}, {"zookeeper": "3.8.4"})

@@ -10,7 +10,7 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosPackages, MesosTarball
 from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions, named
-from mesosctl.tasks.zookeeper.package import PACKAGE
+from mesosctl.tasks.zookeeper.package import PACKAGE, PINNED_VERSION
 from mesosctl.text import host_list
 
 MESOS, ZOOKEEPER = "mesos", "zookeeper"
@@ -84,6 +84,8 @@ def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
     """Raise RefusedError if a version cannot be had, or not without changing other packages."""
     for part, version in asked.items():
         its = {name: [each for each in host.versions if _part(each) == part] for name, host in packages.items()}
+        if (part, version) == (ZOOKEEPER, PINNED_VERSION) and not any(its.values()):
+            continue  # systems without a package get that release anyway
         lacking = [name for name, found in its.items() if found and not any(each.wanted for each in found)]
         if lacking or not any(its.values()):
             offered = [each for found in its.values() for one in found for each in one.offered]
