@@ -34,6 +34,7 @@ from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.status import majority
+from mesosctl.tasks.tools import KEPT
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of former roles", ())
@@ -190,7 +191,7 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         for item in tasks.resources_of(tasks.stage(name), cluster, host, facts)
     ]
     named = {name for item in present if isinstance(item, Packages) for name in item.names}
-    packages = tuple(name for name in facts.mesos.packages if name not in named)
+    packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
     found: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
     found.append(ServiceRemoved(name="docker", manager=facts.init))
     found += [Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, facts).items()]

@@ -1,7 +1,7 @@
 """The programs that mesosctl runs on hosts, and that a minimal installation may lack.
 
 Coreutils, sed, grep, awk, bash and systemd's tools are taken for granted: the package managers depend on them. A tool
-counts wherever it came from, and stays after a `reset`, which needs some of them itself.
+counts wherever it came from.
 """
 
 from __future__ import annotations
@@ -42,6 +42,8 @@ TOOLS = (
     Tool(("ps", "pgrep"), "procps", "procps-ng", only_inspects=True),
 )
 PROGRAMS = tuple(program for tool in TOOLS for program in tool.programs)
+KEPT = ("findutils", "diffutils", "util-linux")
+"""The packages that `reset` leaves, because it needs them itself."""
 NOT_IN_MINIMAL = {"debian": ("xz", "bzip2"), "redhat": ("tar", "gzip", "find", "cmp", "xz", "bzip2")}
 """The programs for which a bundle provides, by family."""
 

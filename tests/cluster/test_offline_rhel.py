@@ -83,7 +83,7 @@ def test_from_a_bare_host_to_an_app(cluster: Cluster, tmp_path: Path, monkeypatc
     eventually(lambda: not cluster.broken(), 180)
 
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    assert packages(cluster) == TOOLS
+    assert packages(cluster) == []
 
 
 def test_mesos_from_a_repository_on_a_host_with_older_packages(cluster: Cluster, server: str, tmp_path: Path) -> None:

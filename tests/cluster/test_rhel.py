@@ -258,7 +258,7 @@ def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
 
 def test_reset_leaves_nothing(cluster: Cluster, before: str) -> None:
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
-    assert packages(cluster) == TOOLS
+    assert packages(cluster) == []
     assert kept(cluster) == before
     assert (
         cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")

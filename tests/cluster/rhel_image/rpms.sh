@@ -38,7 +38,7 @@ ln -sf ../lib/jvm/java-17-openjdk-amd64/bin/java /usr/bin/java
 { of $jre; echo /usr/bin/java; } >/tmp/java-17-openjdk-headless
 rpm rocky java-17-openjdk-headless "$(version $jre)" 'Provides: java-headless = 1:17' </dev/null
 
-{ of socat; of libwrap0; } >/tmp/socat
+of socat >/tmp/socat
 rpm rocky socat "$(version socat)" '' </dev/null
 
 echo /usr/bin/python3.11 >/tmp/python3.11
