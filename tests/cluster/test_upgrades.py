@@ -1,6 +1,7 @@
-"""The life of a cluster that the last release set up: upgraded, rolled back, secured, rotated and restored.
+"""The life of a cluster that the last release set up: upgraded, rolled back, secured, rotated, restored and recovered.
 
-The tests run in this order on one cluster, and none of them may cost a task, a volume or a ZooKeeper session.
+The tests run in this order on one cluster, and none of them may cost a task or a volume. Only the disasters at the end
+may cost a ZooKeeper session.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
-from tests.cluster.workload import VOLUMES, WEB, Workload
+from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
 
 LAST_RELEASE = "af0853b"
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}
@@ -161,3 +162,29 @@ def test_a_backup_brings_back_a_destroyed_app(cluster, workload, tmp_path, monke
         cluster.mesosctl("restore", *backup, "--accept", "lost-apps")
     assert len(workload.tasks("/old")) == 1
     assert "/new" not in cluster.mesosctl("app", "list").stdout
+
+
+def test_the_survivor_of_three_servers_becomes_the_ensemble(cluster, workload):
+    with workload.surviving(leaving="h2"):
+        cluster.lab.stop("h2")
+        cluster.lab.stop("h3")
+        cluster.mesosctl("recover", "quorum", "h2", "h3", "--yes")
+        cluster.lab.start("h2")
+        cluster.lab.start("h3")
+    status = cluster.status()
+    assert (status["green"], status["ensemble"]["members"]) == (True, 1)
+    cluster.sh("h1", "ls /var/lib/zookeeper/before-recovery-*/log.*")
+
+
+def test_a_backup_takes_over_the_tasks_after_zookeeper_lost_its_data(cluster, workload, tmp_path, monkeypatch):
+    monkeypatch.setenv("PASSPHRASE", "correct horse")
+    backup = (str(tmp_path / "cluster.backup"), "--passphrase", "env:PASSPHRASE", "--yes")
+    with workload.surviving():
+        cluster.mesosctl("backup", *backup)
+        workload.run({**DATABASE, "id": "/newer", "cmd": "sleep 100003"})
+        cluster.sh("h1", "systemctl stop zookeeper && rm -r /var/lib/zookeeper/version-2")
+        assert "mesosctl restore FILE" in cluster.mesosctl("start-cluster", expect=ExitCode.REFUSED).stderr
+        refused = cluster.report("restore", *backup, "--accept", "lost-apps", expect=ExitCode.REFUSED)
+        assert [each["app"] for each in (*refused["ending_tasks"], *refused["released_volumes"])] == ["/newer"] * 2
+        cluster.mesosctl("restore", *backup, "--accept", "lost-apps", "--accept", "lost-volumes")
+        assert "newer" not in cluster.sh("h1", "ls /var/lib/mesos/agent/volumes/roles/marathon")

@@ -43,19 +43,24 @@ class Workload:
 
     @contextmanager
     def unharmed(self, *, leaving: str = "") -> Iterator[None]:
-        """After the block the cluster is green, and tasks, the volume and a client's ZooKeeper session are as before.
+        """As `surviving`; also the cluster is green again, and a client's ZooKeeper session lasts."""
+        with self.surviving(leaving=leaving), self.cluster.client() as client:
+            node = client.create(f"/session-{uuid.uuid4()}", ephemeral=True)
+            yield
+            self._until_green()
+            assert client.retry(client.exists, node), "the session has ended"
+            assert client.retry(client.get_children, "/mesos"), "clients without a login still find the leader"
+
+    @contextmanager
+    def surviving(self, *, leaving: str = "") -> Iterator[None]:
+        """After the block tasks and the volume are as before.
 
         Only the tasks on the host `leaving` may have been replaced.
         """
         staying = {id: host for id, host in self.tasks("/web").items() if host != leaving}
         processes = {host: self._processes(host) for host in {"h1", *staying.values()}}
         volume = self._volume()
-        with self.cluster.client() as client:
-            node = client.create(f"/session-{uuid.uuid4()}", ephemeral=True)
-            yield
-            self._until_green()
-            assert client.retry(client.exists, node), "the session has ended"
-            assert client.retry(client.get_children, "/mesos"), "clients without a login still find the leader"
+        yield
         eventually(lambda: len(self.tasks("/web")) == WEB["instances"], 120)
         tasks = self.tasks("/web")
         assert staying.items() <= tasks.items()
