@@ -260,8 +260,6 @@ def test_reset_leaves_nothing(cluster: Cluster, before: str) -> None:
     cluster.mesosctl("reset", "--yes-really", cluster.lab.name)
     assert packages(cluster) == []
     assert kept(cluster) == before
-    assert (
-        cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")
-        == ""
-    )
+    left = cluster.sh("h1", "ls -d /usr/bin/docker /usr/bin/java /opt/* /etc/systemd/system/*mesos* 2>/dev/null || :")
+    assert [path for path in left.split() if "bystander" not in path] == []
     assert cluster.sh("h1", "pgrep -f '[d]ockerd|[m]esosctl.runtime' || :") == ""

@@ -229,7 +229,7 @@ def test_only_masters_and_agents_need_one() -> None:
 
 def test_a_bundle_is_made_for_each_platform(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     made: list[Platform] = []
-    monkeypatch.setattr(bundled, "bundle", lambda platform, folder: made.append(platform))
+    monkeypatch.setattr(bundled, "bundle", lambda platform, *_: made.append(platform))
     hosts = tuple(
         Host(name=name, address=name, roles=frozenset({Role.AGENT if name != "z" else Role.ZOOKEEPER}))
         for name in ("a", "b", "c", "z", "unreachable")

@@ -25,7 +25,7 @@ from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.security import vault
-from mesosctl.tasks.zookeeper.package import HOME
+from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
 from tests.unit.app_server import serving
 from tests.unit.fake_hosts import FakeHosts
 from tests.unit.test_cli import INVENTORY
@@ -268,7 +268,7 @@ def test_a_dry_run_of_lab_only_looks(words, cli, monkeypatch):
 
 
 def test_plan_names_the_version_of_zookeeper(cli, writes):
-    assert "Installs ZooKeeper" not in cli("plan", 2).out
+    assert f"Installs ZooKeeper {PINNED_VERSION} on m1\n" in cli("plan", 2).out
     tarball = {"location": "https://example.org/apache-zookeeper-3.9.2-bin.tar.gz", "sha256": "ab" * 32}
     Path("inventory.yaml").write_text(INVENTORY + yaml.safe_dump({"zookeeper": {"tarball": tarball}}))
     assert "Installs ZooKeeper 3.9.2 on m1\n" in cli("plan", 2).out
