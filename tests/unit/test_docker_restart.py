@@ -105,6 +105,7 @@ class Host:
         (folder / "state" / "dirty").mkdir(parents=True)
         (folder / "docker").write_text(DOCKER)
         (folder / "docker").chmod(0o755)
+        (folder / "sleep").symlink_to("/bin/true")
         (folder / "live").write_text("false\n")
         self.containers("aaa /a true 0 ", "bbb /b true 0 healthy")
 
@@ -118,7 +119,7 @@ class Host:
             {docker_restart._functions()}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
-            sleep() {{ :; }}
+            PATH=$PWD:$PATH
             daemon_pid() {{ echo 1; }}
             kill() {{ [ -e deaf ] || sed -n 's/.*"live-restore": \\([a-z]*\\).*/\\1/p' etc/daemon.json >live; }}
             {commands}
