@@ -54,7 +54,7 @@ def test_a_drained_agent_loses_its_tasks_to_others(cluster, workload):
     with workload.unharmed(leaving=busy):
         assert f"{busy} is drained" in cluster.mesosctl("drain", busy, "--yes").stdout
     assert cluster.status()["masters"]["drained"] == [busy]
-    assert "drained already" in cluster.mesosctl("drain", busy, "--yes").stdout
+    assert "already drained" in cluster.mesosctl("drain", busy, "--yes").stdout
     cluster.mesosctl("undrain", busy)
     assert cluster.status()["masters"]["drained"] == []
 
@@ -85,7 +85,7 @@ def test_a_dead_server_is_replaced_and_stays_out_when_it_returns(cluster, worklo
 def test_a_removed_server_keeps_nothing(cluster, workload):
     before = cluster.inventory.read_text()
     plan = cluster.mesosctl("remove", "h5", "--dry-run", expect=ExitCode.CHANGES_PENDING).stdout
-    assert "h5 leaves; then the members are h1, h2" in plan
+    assert "h5 will leave; then the members are h1, h2" in plan
     assert cluster.inventory.read_text() == before
     with workload.unharmed(leaving="h5"):
         cluster.mesosctl("remove", "h5", "--yes")
