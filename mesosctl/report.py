@@ -9,6 +9,8 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Protocol
 
+from mesosctl.frozen import frozen
+
 
 class Status(StrEnum):
     OK = "ok"
@@ -32,7 +34,7 @@ class Action(StrEnum):
     REMOVE = "remove"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Result:
     """The result of a resource on a host."""
 
@@ -49,7 +51,7 @@ class Result:
     """The name of a service, or the target of a link."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class HostFailure:
     """The failure for which a host left the run: its cause by name, a message and the fix."""
 

@@ -10,15 +10,15 @@ from __future__ import annotations
 import secrets
 import shlex
 from collections.abc import Callable
-from dataclasses import dataclass
 
 from mesosctl.engine.failure_causes import lost
+from mesosctl.frozen import frozen
 from mesosctl.transport import Connection
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Ended:
     """The result of a command."""
 

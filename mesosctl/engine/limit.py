@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import difflib
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from fnmatch import fnmatchcase
 
 from mesosctl.errors import UsageError
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Limit:
     """The hosts and stages (None: all) that a run is restricted to."""
 

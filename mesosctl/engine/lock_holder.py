@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from dataclasses import dataclass
 
 from mesosctl.errors import RefusedError
+from mesosctl.frozen import frozen
 from mesosctl.text import host_list, plural
 from mesosctl.transport import TransportError
 
@@ -14,7 +14,7 @@ UNLOCK = "wait until it has ended. If that mesosctl was killed or its machine is
 FINISHING = "wait until that program has finished: ending it could leave the host half changed"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Holder:
     """Earlier releases record no `client`, `since`, `action` and `step`."""
 

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from mesosctl.engine.failure_causes import lost
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.probe import TELL, script
-from mesosctl.facts import Facts
+from mesosctl.facts import Facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
@@ -53,7 +53,26 @@ def gather_occupants(run: Run) -> None:
 
 def with_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """The facts of a host, with what is in the way of `bootstrap`. Raises TransportError."""
+    facts = _with_networks(cluster, host, facts, execute)
     return inspected(places.of(cluster, host, facts), host.name, facts, execute)
+
+
+def _with_networks(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+    """An engine that is about to start takes a network for its bridge, so the host's routes and peers matter."""
+    variables = network.variables(cluster, host)
+    if facts.docker_engine.running or not variables["bridged"]:
+        return facts
+    program = without_comments(script("facts/network.sh", variables | {"new_bridge": "1", "deep": "1"}))
+    return replace(facts, network=network.read(_ask(host.name, ['note() { tell "$@"; }\n', program], execute)))
+
+
+def _ask(host: str, steps: list[str], execute: Execute) -> PrintedValues:
+    nonce = secrets.token_hex(8)
+    answer = PrintedValues(nonce)
+    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.line)
+    if not answer.complete:
+        raise lost(host)
+    return answer
 
 
 def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
@@ -63,11 +82,7 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
         return facts
     managed = " ".join(directory.path for directory in claims.directories)
     functions = without_comments(script("facts/occupants.sh", {"managed": managed}))
-    nonce = secrets.token_hex(8)
-    answer = PrintedValues(nonce)
-    execute(assemble([TELL, functions, "open_state\n", *calls], nonce=nonce, write=False), answer.line)
-    if not answer.complete:
-        raise lost(host)
+    answer = _ask(host, [functions, "open_state\n", *calls], execute)
     own_paths = facts.ownership.paths.union(answer.all("marked"))
     installed = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
     holders = _holders(answer)

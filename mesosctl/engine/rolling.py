@@ -11,8 +11,8 @@ come up ends the sequence, so that a configuration that the program refuses take
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
 
+from mesosctl.frozen import frozen
 from mesosctl.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Obstacle
@@ -22,7 +22,7 @@ BATCHES = 10
 """In how many batches the hosts after the first are restarted, at most."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class RollingMember:
     """A host in the dry run: its mode ("" while it takes no part), and whether its service must restart."""
 

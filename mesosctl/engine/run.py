@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import AbstractContextManager, nullcontext, suppress
-from dataclasses import dataclass
 from functools import partial
 from types import TracebackType
 
@@ -24,6 +23,7 @@ from mesosctl.engine.lock import ClusterLock, release_program
 from mesosctl.engine.lock_holder import Holder, LockedError, locked_out
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
 from mesosctl.report import (
@@ -47,7 +47,7 @@ FACTS_STAGE = "facts"
 UNLOCK_TIMEOUT = 60.0
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Options:
     parallel: int = 32
     """Hosts worked on at the same time."""

@@ -8,10 +8,11 @@ else, such as a Docker engine, restart in batches in every stage, after all host
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import Run
+from mesosctl.frozen import frozen
 from mesosctl.model import Host, Role
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
@@ -19,7 +20,7 @@ from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class StageRun:
     """Resources by host name, in the order in which they are reached."""
 

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
 
 from mesosctl.facts import Facts
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
@@ -13,7 +13,7 @@ from mesosctl.tasks import Stage
 ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Step:
     """One stage of a workflow, and what its hosts need, given their facts."""
 

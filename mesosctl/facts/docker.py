@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import base64
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 
 
@@ -20,7 +20,7 @@ class AptSource(NamedTuple):
     component: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class DockerFacts:
     """Facts about the Docker engine of a host. Without an installed engine `path` is "", and the rest means nothing."""
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
 """Where rules are kept: firewalld's two configurations, and ufw's only one."""
@@ -37,7 +38,7 @@ class Zone(NamedTuple):
     sources: tuple[str, ...]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class FirewallFacts:
     """Except for `added`, they are only collected if mesosctl manages the firewall, and in the preflight check."""
 

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model.vault import Authority, authorities
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ClusterRecord:
     """What a host has written down about its cluster."""
 
@@ -20,7 +20,7 @@ class ClusterRecord:
     """Every address that the host itself has had in this cluster."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class IdentityFacts:
     record: ClusterRecord | None = None
     """None on a new host, and on one that an earlier release has set up."""

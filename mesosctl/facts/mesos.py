@@ -9,9 +9,10 @@ from __future__ import annotations
 import re
 import shlex
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 
 MESOS_FLAGS = (
@@ -24,7 +25,7 @@ MESOS_FLAGS = (
 MARATHON_FLAGS = ("mesos_authentication_principal", "internal_store_backend", "mesos_role")
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Configured:
     """The present configuration of a master, an agent or a Marathon."""
 
@@ -45,7 +46,7 @@ class Configured:
     """The agent keeps exiting because these flags are not those that it has registered with."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MesosFacts:
     """Facts about the Mesos and Marathon of a host: their configuration and data."""
 

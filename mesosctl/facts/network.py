@@ -6,11 +6,11 @@ import base64
 import re
 from collections.abc import Iterator
 from contextlib import suppress
-from dataclasses import dataclass
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
 
@@ -22,7 +22,7 @@ class IpRoute(NamedTuple):
     """The network is on the link, not behind a gateway."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class NetworkFacts:
     """Facts about the addresses and routes of a host. The routes and what follows them are only collected for Docker's
     bridge: on agents, before the engine starts and in the preflight check."""

@@ -1,8 +1,7 @@
-# Facts about a host's addresses and routes; read by network.py. It follows docker.sh; see host.sh for tell and note.
+# Facts about a host's addresses and routes; read by network.py. See host.sh for tell and note.
 # The head of the program sets own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
+# new_bridge is set for a run that may start Docker (engine/occupants.py).
 # shellcheck disable=SC2086 # lists of words
-_bridge=
-case $told in *" docker_pid "*) ;; *) [ "$bridged" != 1 ] || _bridge=new ;; esac
 set -- ${SSH_CONNECTION:-}
 if [ "$deep" != 1 ] && [ "${3:-}" = "$own_address" ]; then
 	note address "$3"
@@ -10,14 +9,14 @@ else
 	ip -o address show 2>/dev/null | while read -r _ _ _ _address _; do tell address "${_address%/*}"; done
 fi
 [ -z "$own_name" ] || tell resolved "$own_name $(timeout 5 getent ahosts "$own_name" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"
-if [ -n "$_bridge" ] || [ "$bridged$deep" = 11 ]; then
+if [ -n "${new_bridge-}" ] || [ "$bridged$deep" = 11 ]; then
 	ip -4 route show 2>/dev/null | {
 		_count=0
 		while [ $((_count += 1)) -le 2000 ] && read -r _line; do tell route "$_line"; done
 	}
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
-if [ -n "$_bridge" ]; then
+if [ -n "${new_bridge-}" ]; then
 	for _file in /etc/resolv.conf /run/systemd/resolve/resolv.conf; do
 		[ ! -f $_file ] || while read -r _key _address _; do [ "$_key" != nameserver ] || note peer "$_address"; done <$_file
 	done

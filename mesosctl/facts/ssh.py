@@ -5,16 +5,17 @@ from __future__ import annotations
 import base64
 import hashlib
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role, Secret
 
 NODE_KEY = ".ssh/id_ed25519_mesosctl"
 """The private half of the nodes' key on a master, below root's home."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class SshFacts:
     """Facts about the SSH server of a host and the keys that open it."""
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 
 CONF = "/etc/zookeeper/conf"
@@ -24,7 +25,7 @@ class Peer(NamedTuple):
     election_port: int
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class DataDirectory:
     """Content of a directory that the inventory or the present configuration names."""
 
@@ -61,7 +62,7 @@ class ZooKeeperProcess(NamedTuple):
     data_dir: str
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ZooKeeperFacts:
     """Facts about a ZooKeeper server on a host, whoever installed it."""
 

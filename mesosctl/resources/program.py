@@ -21,9 +21,9 @@ import importlib.resources
 import re
 import shlex
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from itertools import groupby
 
+from mesosctl.frozen import frozen
 from mesosctl.resources.types import (
     Account,
     Archive,
@@ -56,7 +56,7 @@ SAFE_PATH = re.compile(r"/[A-Za-z0-9_.,:@%+=/~-]*")
 """Paths are used unquoted in lists of the program; any other path is an error of the caller."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Mode:
     """The mode of a program: dry run or apply, forwards or backwards."""
 
@@ -72,7 +72,7 @@ PLAN = Mode(write=False, diff=True)
 APPLY = Mode(write=True)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Lock:
     """The lock that a writing program takes or renews on its host.
 

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import functools
 import importlib
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Protocol, cast
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 
 if TYPE_CHECKING:
@@ -26,7 +26,7 @@ class Chapter(Protocol):
     def resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]: ...
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Stage:
     """Chapters that are applied together, in this order. `MODULES` says where most of them are."""
 

@@ -6,9 +6,9 @@ import base64
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Role
 from mesosctl.model.expiry import AUTHORITY, HOST, Expiry
 from mesosctl.tasks.mesos.configuration import configuration_directory
@@ -21,7 +21,7 @@ NOTICE = timedelta(days=90)
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class ExpiryNotice:
     """Certificates of one kind that have expired, or will soon."""
 

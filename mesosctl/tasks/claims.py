@@ -8,9 +8,10 @@ writes its unit, and a file is its configuration if a change restarts it. Files 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesosctl.facts import Facts
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Directory, File, Resource, Service
 from mesosctl.tasks import STAGES, ports, resources_of
@@ -26,7 +27,7 @@ _FIRST_STAGE = "configure"
 """The stages before it bring software and settings of the whole host."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Claims:
     """The places that a run takes on one host."""
 

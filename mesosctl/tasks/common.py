@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import functools
 import ipaddress
-from dataclasses import dataclass
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Credentials, Role
 from mesosctl.model.once import once_per_cluster
 
@@ -19,7 +19,7 @@ class NoInput(NamedTuple):
     """The input of templates without any."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class User:
     """A user of a host, with the names that own the user's files."""
 

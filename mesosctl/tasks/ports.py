@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
 from mesosctl.settings.reader import KeyPath
@@ -21,7 +21,7 @@ _MESOS = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 _MONITORING = frozenset({Role.MONITORING})
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Port:
     """A port on which a host listens."""
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+
+from mesosctl.frozen import frozen
 
 SHOWN = 5
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Refusal:
     """A refused change. `id` names the rule, `where` is a host, or "" for the cluster."""
 

@@ -6,9 +6,8 @@ the rest of the file.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from mesosctl.facts import Facts
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Block, File, Resource, SettingLine
 from mesosctl.tasks import STAGES, chapter
@@ -18,7 +17,7 @@ OWN = frozenset({"ssh_keys", "zookeeper", "mesos", "marathon"})
 """Chapters whose files may differ between hosts with the same roles."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Rendered:
     """One file: its absolute path on the host, its content, and its mode in octal."""
 

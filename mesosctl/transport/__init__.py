@@ -17,14 +17,14 @@ commands that need no connection start quickly.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
 from typing import BinaryIO, Protocol
 
 from mesosctl.errors import MesosctlError
+from mesosctl.frozen import frozen
 from mesosctl.model import Host
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Completed:
     """The result of a program."""
 

@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from paramiko import Message, Transport
 from paramiko.ssh_exception import IncompatiblePeer
+
+from mesosctl.frozen import frozen
 
 CURVE = "curve25519-sha256"
 """The name in RFC 8731. Paramiko has this key exchange only under its older name, which hardened servers leave out."""
@@ -14,7 +14,7 @@ CERTIFICATE = "-cert-v01@openssh.com"
 """The ending of the algorithms and key types of certificates."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Mismatch:
     """A kind of algorithm of which the two sides share none."""
 

@@ -8,15 +8,16 @@ every command begins here.
 from __future__ import annotations
 
 import threading
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Secret, Ssh
 from mesosctl.model.once import once_per_cluster
 from mesosctl.transport.ssh_config import Settings, SshConfiguration
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class SshIdentity:
     """A private key file with its passphrase."""
 
@@ -24,7 +25,7 @@ class SshIdentity:
     passphrase: Secret | None = None
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class SshEndpoint:
     """An SSH server, and how to log in to it."""
 

@@ -10,9 +10,9 @@ from __future__ import annotations
 import threading
 from collections.abc import Container, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass
 from enum import StrEnum
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.model.known_hosts import KnownHosts, known_name
 from mesosctl.model.state import ClusterState
@@ -34,7 +34,7 @@ class State(StrEnum):
     """The host presented no key; `problem` says why."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class HostKeyScan:
     """A server's stored host keys, and the one that it presented."""
 

@@ -11,16 +11,16 @@ import base64
 import functools
 import hashlib
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.frozen import frozen
 from mesosctl.model import Ssh
 from mesosctl.model.known_hosts import HostKeyEntry, KnownHosts
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import SshEndpoint
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class HostKey:
     """`blob` is the decoded base64 of `ssh-ed25519 AAAA…` (RFC 4253, 6.6)."""
 
@@ -63,7 +63,7 @@ INVENTORY = "the inventory"
 """Source of keys that are pinned there."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Stored:
     """The stored host keys of one server."""
 

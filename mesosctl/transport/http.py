@@ -15,12 +15,12 @@ import socket
 import ssl
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.frozen import frozen
 from mesosctl.transport import TransportError
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
@@ -34,7 +34,7 @@ Dial = Callable[[str, int], socket.socket]
 """Connects to a host and port. Raises OSError, or TransportError."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Login:
     """A user and password of HTTP's basic scheme."""
 
@@ -49,7 +49,7 @@ class Login:
         return f"Login({self.user!r})"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class HttpAnswer:
     status: int
     headers: Mapping[str, str]

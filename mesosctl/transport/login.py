@@ -29,6 +29,7 @@ from paramiko import (
 from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
+from mesosctl.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import SshEndpoint, SshIdentity
@@ -81,7 +82,7 @@ class SharedAgent(AgentSSH):
         return answer
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Candidate:
     """A key to try, and its name in messages."""
 
@@ -89,7 +90,7 @@ class Candidate:
     key: PKey
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Certificate:
     """A user certificate (PROTOCOL.certkeys of OpenSSH)."""
 

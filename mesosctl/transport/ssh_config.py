@@ -23,6 +23,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError
+from mesosctl.frozen import frozen
 from mesosctl.model import Ssh
 from mesosctl.model.known_hosts import matches
 from mesosctl.transport import TransportError
@@ -71,7 +72,7 @@ class BadLine(Unreadable):
     """An unreadable directive, with its file and line."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Condition:
     """A criterion of a block. The patterns of a `Host` line are called `name`."""
 
@@ -92,7 +93,7 @@ class Condition:
         return matches(subject, self.patterns) is not self.negated
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class Line:
     """A setting, and when it applies."""
 

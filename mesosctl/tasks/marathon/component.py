@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.resources.types import Resource
@@ -25,7 +26,7 @@ _TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.
 """The names of metrics before Marathon 1.7, and since."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MarathonState:
     """The state of a Marathon, as it reports it."""
 
@@ -43,7 +44,7 @@ class MarathonState:
         return (self.standing,)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Marathons:
     """The verdict on Marathon."""
 

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -16,7 +15,7 @@ from mesosctl.tasks.status import Probe
 TITLE = "Agents"
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class AgentState:
     """An agent, as it and the leading master say."""
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any
 from urllib.parse import unquote
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.ask import packed, unpacked
@@ -20,7 +21,7 @@ from mesosctl.text import plural
 TITLE = "Masters"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class MasterState:
     """The state of a master, as it reports it."""
 
@@ -45,7 +46,7 @@ class MasterState:
         return (self.standing,)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Masters:
     """The verdict on Mesos."""
 

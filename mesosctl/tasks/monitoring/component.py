@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import json
 from collections.abc import Sequence
-from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Archive, Directory, Resource
 from mesosctl.tasks.ask import get
@@ -27,7 +27,7 @@ QUESTIONS = {
 """Paths of Prometheus' API, by the names that the host gives their answers."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class PrometheusState:
     """The state of a Prometheus, as it reports it."""
 
@@ -44,7 +44,7 @@ class PrometheusState:
         return ("ready" if self.ready else "",)
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Monitored:
     """The verdict on monitoring. Problems that Prometheus finds in the cluster do not count as its own."""
 

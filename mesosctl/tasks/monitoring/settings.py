@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
-
+from mesosctl.frozen import frozen
 from mesosctl.model.distribution import Tarball
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import Integer, ListOf
@@ -11,7 +10,7 @@ from mesosctl.settings.section import Key, Section
 from mesosctl.settings.tarball import TARBALL
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Monitoring:
     port: int = 9090
     node_port: int = 9100

@@ -11,6 +11,7 @@ from xml.etree import ElementTree
 from xml.parsers import expat
 
 from mesosctl.errors import MesosctlError
+from mesosctl.frozen import frozen
 
 IDS = ("mesosctl-http", "mesosctl-https")
 EMPTY = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'
@@ -20,7 +21,7 @@ class InvalidSettings(MesosctlError):
     """Nothing can be merged into a settings.xml that is not a well-formed `<settings>` document."""
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class _Tag:
     """A start tag: its first byte and its end."""
 

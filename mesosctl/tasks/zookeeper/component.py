@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from enum import StrEnum
 from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.program import STATE_DIR
@@ -28,7 +28,7 @@ from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 NO_SESSION = "no-session"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class ZooKeeperMember:
     """The state of a ZooKeeper server, as it reports it."""
 
@@ -62,7 +62,7 @@ class Verdict(StrEnum):
 LEVELS = {Verdict.HEALTHY: "good", Verdict.NO_QUORUM: "bad", Verdict.SPLIT: "bad"}
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@frozen(kw_only=True)
 class Ensemble:
     """The verdict on ZooKeeper."""
 

@@ -8,15 +8,16 @@ Paxos). Adding or removing a single server is always safe.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import DataDirectory, Peer
+from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.common import bracketed
 
 
-@dataclass(frozen=True, slots=True)
+@frozen()
 class MemberChange:
     """A server joins or leaves."""
 
