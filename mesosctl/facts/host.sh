@@ -63,11 +63,13 @@ if [ -d /run/systemd/system ]; then
 	systemctl show -p EnvironmentFiles docker.service 2>/dev/null | sed -n "s/^EnvironmentFiles=\([^ ]*\).*/$n unit_file \1/p"
 fi
 manifest='' _units=''
+note components "$components"
 if [ -f "$S/manifest" ]; then
 	while IFS= read -r _line || [ -n "$_line" ]; do
 		manifest=$manifest$_line$nl
 		case $_line in
 		"enabled "*) note enabled "${_line#* }" && _units="$_units ${_line#* }.service" ;;
+		"package "*) note package "${_line#* }" ;;
 		"started "*) note started "${_line#* }" ;;
 		"created "* | "original "* | "adopted "*) note recorded "${_line#* }" ;;
 		esac
@@ -92,7 +94,12 @@ if [ "$python" = 1 ]; then
 	for _name in python3 python3.14 python3.13 python3.12 python3.11; do
 		# python3 is usually a link to one of the others
 		if locate $_name && [ "$_path" != "$_real" ]; then
-			_real=$(readlink -f "$_path")
+			_real=
+			for _file in /usr/bin/python3.9 /usr/bin/python3.11 /usr/bin/python3.12 /usr/bin/python3.13 /usr/bin/python3.14; do
+				# shellcheck disable=SC3013 # dash and bash have it
+				if [ ! -L "$_file" ] && [ ! -L /usr/bin ] && [ "$_file" -ef "$_path" ]; then _real=${_real:-$_file}; fi
+			done
+			[ -n "$_real" ] || _real=$(readlink -f "$_path")
 			note python "$_real $("$_path" -V 2>&1)"
 		fi
 	done

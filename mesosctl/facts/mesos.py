@@ -110,7 +110,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def read(answer: PrintedValues) -> MesosFacts:
     """The facts in a host's answer."""
-    records = [line.partition(" ")[2].strip() for line in answer.all("mesos_record")]
+    records = _installed(answer)
     folders = _above(records, r"/mesos-(?:master|agent)-env\.sh")
     names = (re.sub(r".*/|\.service$", "", record) for record in records)
     return MesosFacts(
@@ -132,8 +132,16 @@ def read(answer: PrintedValues) -> MesosFacts:
         prefixes=tuple("/usr" if folder == "/etc/mesos" else folder.removesuffix("/etc/mesos") for folder in folders),
         strangers=dict(answer.pairs("mesos_stranger")),
         homes=_above(records, r"/bin/start-marathon"),
-        packages=tuple(answer.all("mesos_package")),
+        packages=tuple(answer.all("package")),
     )
+
+
+def _installed(answer: PrintedValues) -> list[str]:
+    """The services, units and start scripts of components in the manifest, whatever the host's roles are now."""
+    component = re.compile(rf"({answer.first('components')})(\.service|-env\.sh)?$")
+    start_file = re.compile(r"/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)$")
+    files = filter(start_file.search, answer.all("recorded"))
+    return [record for record in (*answer.all("enabled"), *answer.all("started"), *files) if component.search(record)]
 
 
 def _above(paths: list[str], name: str) -> tuple[str, ...]:

@@ -233,6 +233,3 @@ if [ -n "$_pid" ]; then
 	_url=$({ printf '%s\n' "$_flags" | sed -n 's/^zk //p'; tr '\0' '\n' <"/proc/$_pid/environ" | sed -n 's/^MARATHON_ZK=//p'; } | head -n 1)
 	[ -z "$_url" ] || mesos_zk marathon "$_url"
 fi
-# Everything that was installed here, whatever the present roles of the host are.
-[ ! -f "$S/manifest" ] || sed -E -n -e "s/^package /$n mesos_package /p; t" -e "/($components)(\.service|-env\.sh)?\$/!d" \
-	-e "\#^(enabled|started) |/etc/(systemd/system|init\.d)/|/(mesos-(master|agent)-env\.sh|bin/start-marathon)\$#s/^/$n mesos_record /p" "$S/manifest"

@@ -454,8 +454,10 @@ unarchive() {
 # notes INDEX TEXT: tells the lines `note: …` of what a check printed. Most print none, and processes cost time.
 notes() { case $2 in *"note: "*) printf '%s\n' "$2" | sed -n "s/^note: /$n $1 note /p" ;; esac; }
 
-# command_ INDEX CHECK APPLY NOTIFY: `exec` redirects, because bash would start another process for a nested subshell.
+# command_ INDEX CHECK APPLY NOTIFY [PLAIN]: `exec` redirects, because bash would start another process for a nested
+# subshell. A PLAIN check prints nothing and cannot affect this shell, so it needs none.
 command_() {
+	if [ -n "${5-}" ] && eval "$2" 2>/dev/null; then say "$1" ok; return; fi
 	if _out=$(exec 2>/dev/null; eval "$2"); then
 		notes "$1" "$_out"
 		say "$1" ok

@@ -48,6 +48,8 @@ _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
 """A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """A word that can be a command, unlike a variable or a part of a path."""
+_PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
+"""One silent command with literal arguments."""
 
 STATE_DIR = "/var/lib/mesosctl"
 """The host's folder for everything that `reset` needs; S in the prelude."""
@@ -404,7 +406,8 @@ def _(item: ServiceRemoved, index: int) -> str:
 
 @_set.register
 def _(item: Command, index: int) -> str:
-    return f"command_ {index} {_words(item.check, item.apply, _services(item))}"
+    plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
+    return f"command_ {index} {_words(item.check, item.apply, _services(item))}{plain}"
 
 
 @_revert.register

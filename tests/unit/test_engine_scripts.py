@@ -9,6 +9,10 @@ from pathlib import Path
 import pytest
 
 from mesosctl import engine, facts, inspection, operations
+from mesosctl.facts import mesos
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.resources.program import PLAN, compile_program
+from mesosctl.resources.types import Command
 
 PACKAGES = (engine, facts, inspection, operations)
 SCRIPTS = sorted(path for package in PACKAGES for path in Path(package.__path__[0]).rglob("*.sh"))
@@ -31,16 +35,36 @@ def test_shellcheck(path: Path) -> None:
     assert done.stdout == ""
 
 
-def test_installed_services_are_found_in_the_notes_on_a_host(tmp_path: Path) -> None:
-    (tmp_path / "manifest").write_text("enabled zookeeper\nenabled docker\npackage curl\n")
-    script = (Path(facts.__path__[0]) / "mesos.sh").read_text().partition("# Everything that was installed here")[2]
-    head = f"n=x S={tmp_path} components='zookeeper|marathon'\n#"
-    done = subprocess.run(["sh", "-c", head + script], capture_output=True, text=True, check=True)
-    assert done.stdout == "x mesos_record enabled zookeeper\nx mesos_package curl\n"
-
-
 def test_the_path_of_the_masters_is_read_without_the_login(tmp_path: Path) -> None:
     (tmp_path / "zk").write_text("zk://me:secret@a:2181,b:2181/deep/mesos\n")
     script = (Path(facts.__path__[0]) / "mesos.sh").read_text().partition("# Running programs")[0]
     script += f'tell() {{ echo "$2"; }}; mesos_seeks a file://{tmp_path}/zk; mesos_seeks b m:5050'
     assert subprocess.run(["sh", "-c", script], capture_output=True, text=True).stdout == "a /deep/mesos\n"
+
+
+def test_installed_services_are_found_in_the_notes_on_a_host() -> None:
+    answer = PrintedValues("x")
+    for line in (
+        *("components zookeeper|marathon", "enabled zookeeper", "enabled docker", "package curl"),
+        *("recorded /etc/systemd/system/marathon.service", "recorded /var/lib/zookeeper"),
+    ):
+        answer.line(f"x {line}")
+    host = mesos.read(answer)
+    assert (host.installed, host.packages) == ({"zookeeper", "marathon"}, ("curl",))
+
+
+@pytest.mark.parametrize(
+    ("check", "is_plain"),
+    [
+        ("[ ! -e /var/lib/x ]", True),
+        ("grep -q '^a = $b; c' /etc/x 2>/dev/null", True),
+        ("grep -q a /etc/x; exit", False),
+        ("grep -q a /etc/x && cd /tmp", False),
+        ("[ ${x:=1} = 1 ]", False),
+        ("grep -q 'a'$(x=1) /etc/x", False),
+        ("grep note /etc/x", False),
+    ],
+)
+def test_only_a_plain_check_runs_without_a_subshell(check: str, is_plain: bool) -> None:
+    program = compile_program([Command(name="x", check=check, apply="true")], PLAN, nonce="n", step_timeout=1)
+    assert (" true '' 1\n" in program) is is_plain
