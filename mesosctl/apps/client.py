@@ -85,7 +85,7 @@ class MarathonClient:
         return self._objects("/v2/deployments")
 
     def queue(self) -> list[Json]:
-        found = self._object("/v2/queue").get("queue") or []
+        found = self._object("/v2/queue", {"embed": "diagnosis"}).get("queue") or []
         return [each for each in found if isinstance(each, dict)]
 
     def create(self, definition: Json, *, force: bool = False) -> Deployment:

@@ -30,7 +30,7 @@ TASK_FIELDS = {
     "appId", "host", "id", "ipAddresses", "ports", "servicePorts", "slaveId", "state", "stagedAt", "startedAt",
     "version", "localVolumes",
 }  # fmt: skip
-QUEUE_FIELDS = {"app", "count", "delay", "since", "processedOffersSummary", "diagnosis"}
+QUEUE_FIELDS = {"app", "count", "delay", "since", "processedOffersSummary"}
 OFFERS_FIELDS = {
     "processedOffersCount", "unusedOffersCount", "lastUnusedOfferAt", "rejectSummaryLastOffers",
     "rejectSummaryLaunchAttempt",
@@ -70,6 +70,7 @@ READ: list[tuple[str, str, set[str]]] = [
     ("/v2/tasks", "tasks 0", TASK_FIELDS),
     ("/v2/queue", "queue 0", QUEUE_FIELDS),
     ("/v2/queue", "queue 0 processedOffersSummary", OFFERS_FIELDS),
+    ("/v2/queue?embed=diagnosis", "queue 0", QUEUE_FIELDS | {"diagnosis"}),
     ("/v2/queue?embed=lastUnusedOffers", "queue 0", QUEUE_FIELDS | {"lastUnusedOffers"}),
     ("/v2/queue?embed=lastUnusedOffers", "queue 0 lastUnusedOffers 0", {"offer", "reason", "timestamp"}),
     ("/v2/queue?embed=lastUnusedOffers", "queue 0 lastUnusedOffers 0 offer",

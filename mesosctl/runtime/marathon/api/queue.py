@@ -28,13 +28,15 @@ class Queue:
         return [web.get("/v2/queue", self.list), web.delete("/v2/queue/{path:.+}", self.reset)]
 
     async def list(self, request: web.Request) -> web.Response:
-        with_offers = "lastUnusedOffers" in request.query.getall("embed", [])
+        embed = request.query.getall("embed", [])
 
         def view() -> object:
             marathon = self._context.marathon
 
             def diagnosed(item: QueueItem) -> Json:
-                return {**_view(item, with_offers), "diagnosis": marathon.diagnosis(item.app)}
+                # Only on request: marathon-python fails on a field that it does not know.
+                diagnosis = {"diagnosis": marathon.diagnosis(item.app)} if "diagnosis" in embed else {}
+                return _view(item, "lastUnusedOffers" in embed) | diagnosis
 
             return {"queue": Later(diagnosed, marathon.queue())}
 
