@@ -55,14 +55,14 @@ def test_a_leader_goes_back_to_a_backup(tmp_path: Path) -> None:
 @pytest.mark.parametrize("content", [None, b"", b"no tar file"])
 def test_a_file_that_is_no_backup_changes_nothing(tmp_path: Path, content: bytes | None) -> None:
     file = tmp_path / "none.tar"
-    if content is not None:
-        file.write_bytes(content)
 
     async def check() -> None:
         storage = MemoryStorage()
         async with serving(storage=storage) as api:
             await api("POST", "/v2/apps", app("/kept"))
             await api("DELETE", f"/v2/leader?restore={file.as_uri()}&backup={tmp_path.as_uri()}/first.tar")
+        if content is not None:
+            file.write_bytes(content)  # only the next leader's host has it
         for _ in range(2):
             async with serving(storage=storage) as api:
                 assert await ids(api) == ["/kept"]
@@ -126,15 +126,17 @@ def test_earlier_releases_find_no_further_member_in_a_backup(tmp_path):
         assert tar.getnames() == ["framework"]
 
 
-@pytest.mark.parametrize("values", [{}, {"etc/passwd": b"root"}, {"app:/a": b'"2026-01-01T00:00:00.000Z"'}])
-def test_an_unrelated_or_inconsistent_tar_file_changes_nothing(tmp_path, values):
+@pytest.mark.parametrize(
+    ("values", "status"), [({}, 422), ({"etc/passwd": b"root"}, 422), ({"app:/a": b'"2026-01-01T00:00:00.000Z"'}, 200)]
+)
+def test_an_unrelated_or_inconsistent_tar_file_changes_nothing(tmp_path, values, status):
     without_checksum(tmp_path / "other.tar", values)
 
     async def check():
         storage = MemoryStorage()
         async with serving(storage=storage) as api:
             await api("POST", "/v2/apps", app("/kept"))
-            await api("DELETE", f"/v2/leader?restore={tmp_path.as_uri()}/other.tar")
+            assert (await api("DELETE", f"/v2/leader?restore={tmp_path.as_uri()}/other.tar")).status == status
         for _ in range(2):
             async with serving(storage=storage) as api:
                 assert await ids(api) == ["/kept"]

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
+import tarfile
 import time
 from collections import Counter
 from typing import Any
@@ -20,7 +22,9 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.statistics import counts
 from mesosctl.runtime.marathon.api.views import tasks_of
 from mesosctl.runtime.marathon.core.diagnosis import AppStatus
+from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
+from mesosctl.runtime.stored_data import UnknownFormatError
 
 Json = dict[str, Any]
 
@@ -119,6 +123,8 @@ class System:
         if not self._context.leadership.ready:
             raise ApiError(404, "There is no leader")
         backup, restore = _file(request, "backup"), _file(request, "restore")
+        if restore is not None and restore != backup:
+            await _check_backup(restore)
         if backup is not None or restore is not None:
             self._context.writer.hand_over(backup, restore)
             await self._context.writer.flush()
@@ -164,6 +170,16 @@ class System:
             statuses = Counter(diagnosis.status for diagnosis in marathon.diagnoses())
             gauges |= {f"service.mesosphere.marathon.status.{status}.count": statuses[status] for status in AppStatus}
         return gauges
+
+
+async def _check_backup(path: str) -> None:
+    """Refuse a file that the next leader would refuse, while the client still listens. Raises ValidationError."""
+    try:
+        await asyncio.to_thread(read_backup, path)
+    except OSError:
+        return  # the next leader may run on another host, which has the file
+    except (tarfile.TarError, UnknownFormatError) as error:
+        raise ValidationError(Violation("/restore", f"cannot be restored: {error}")) from None
 
 
 def _file(request: web.Request, name: str) -> str | None:
