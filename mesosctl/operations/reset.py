@@ -22,7 +22,7 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import workflow
+from mesosctl.operations import refusals, workflow
 from mesosctl.operations.base import Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.holdings import at_stake
@@ -33,8 +33,10 @@ from mesosctl.resources.types import Block, Command, Directory, Packages, Resour
 from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.tools import KEPT
+from mesosctl.text import host_list
 
 TASKS = Stage("tasks", "Tasks of the agents", ())
 FORMER = Stage("former", "Services of former roles", ())
@@ -62,6 +64,8 @@ class Reset(Operation[ResetPlan, Outcome]):
 
     def plan(self, context: Context) -> ResetPlan:
         refuse(context.cluster, context.limit)
+        if self.data:
+            refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
         kept = locked_out(context)
         question = f"To undo all this{', and delete the data' * self.data}, type the name of the cluster"
         plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
@@ -74,6 +78,27 @@ class Reset(Operation[ResetPlan, Outcome]):
         report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)
         _note_kept_keys(report, plan.keep_access)
         return Outcome(report=report)
+
+
+def _orphaned_tasks(context: Context) -> list[Refusal]:
+    """The data of all ZooKeeper servers are the whole cluster's, also that of the hosts which --limit leaves out."""
+    cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
+    servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
+    if not (servers and agents and selected.issuperset(servers)):
+        return []
+    with context.on(*agents).run() as run:
+        run.gather()
+    in_use = [
+        host.name
+        for host in agents
+        if (facts := run.facts.get(host.name)) and (facts.mesos.tasks or facts.mesos.volumes)
+    ]
+    if not in_use:
+        return []
+    what = f"this would delete all apps, although their tasks or volumes on {host_list(in_use, 60)} would stay"
+    fix = "reset the whole cluster, or move the server to another host: mesosctl replace HOST NEW=ADDRESS"
+    return [Refusal("last-server", host_list(servers, 60), what, fix, may_be_accepted=True)]
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:

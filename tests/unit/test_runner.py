@@ -15,6 +15,7 @@ from mesosctl.cli import root
 from mesosctl.engine.limit import parse
 from mesosctl.engine.lock import ControllerLock
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import replace, secure, workflow
@@ -244,6 +245,14 @@ def test_no_host_leaves_a_cluster_without_a_quorum(line, mesosctl, hosts):
     hosts["m2"].is_up = hosts["m3"].is_up = False
     assert "[no-quorum]" in mesosctl(line, 4).err
     assert (control_machine(), hosts.written) == (before, [])
+
+
+def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, hosts):
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=MesosFacts(tasks=("web.1",)))
+    line = "reset --data --limit zookeeper --yes-really demo"
+    assert "[last-server]" in mesosctl(line, 4).err
+    assert hosts.written == []
+    mesosctl(f"{line} --accept last-server")
 
 
 class Scripted(Operation):
