@@ -27,8 +27,7 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
     waiting: list[Host] = []
     kinds: set[object] = set()
     for host in hosts:
-        facts = run.facts.get(host.name)
-        if facts and _packages(resources[host.name]):
+        if _packages(resources[host.name]) and (facts := run.facts.get(host.name)):
             # Debian's packages declare which libraries they work with, so only a known upgrade is worth the wait.
             is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
             kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)
@@ -36,7 +35,7 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
             kinds.add(kind)
         else:
             first.append(host)
-    return [first, waiting]
+    return [first, waiting] if waiting else [first]
 
 
 @contextmanager
