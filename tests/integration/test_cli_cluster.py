@@ -100,7 +100,8 @@ class TestCheck:
 
     def test_a_running_cluster_is_fit(self, mesosctl: Mesosctl) -> None:
         found = self.findings(mesosctl)
-        assert found.pop(("", "authentication"))[0][0] == "warning"
+        for check in ("authentication", "volume-trash"):
+            assert found.pop(("", check))[0][0] == "warning"
         assert {severity for findings in found.values() for severity, _ in findings} == {"ok"}
         assert "2181, 3888" in found["h1", "ports"][0][1]
         assert "reached" in found["h1", "package-source"][0][1]
@@ -135,7 +136,7 @@ class TestCheck:
             "echo 10.66.66.66 h1 >>/etc/hosts",
         )  # fmt: skip
         try:
-            assert "h1 is 10.66.66.66 here" in self.findings(mesosctl)["h2", "names"][0][1]
+            assert "h1 is 10.66.66.66 here" in self.findings(mesosctl, status=1)["h2", "names"][0][1]
             assert "changed block hosts in /etc/hosts" in mesosctl("check", "--fix", "--yes")
             mesosctl("exec", "-l", "h2", "sed -i /66.66/d /etc/hosts")
             assert self.findings(mesosctl)["h2", "names"] == [("ok", "all 3 names resolve")]
