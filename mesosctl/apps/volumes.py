@@ -54,7 +54,7 @@ class Volume:
 
 @dataclass(frozen=True, slots=True)
 class Task:
-    """A task that runs, or is about to."""
+    """A running or starting task."""
 
     host: str
     app: str

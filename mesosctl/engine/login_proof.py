@@ -1,6 +1,6 @@
 """Proves that a host still accepts SSH logins after its packages have changed.
 
-An upgraded library can break sshd while the run's own connection goes on working. So a second login is tried while the
+An upgraded library can break sshd while the run's own connection keeps working. So a second login is tried while the
 first is open, and hosts whose libraries may be upgraded wait for a canary of their kind.
 """
 

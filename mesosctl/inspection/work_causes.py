@@ -1,6 +1,6 @@
 """The causes that show only in the cluster's work: in what Marathon says of apps, and in the probe of the agents.
 
-An app that is itself at fault is no cause: it is listed, and the cluster counts as healthy.
+An app that is itself at fault is only listed, and the cluster counts as healthy.
 """
 
 from __future__ import annotations

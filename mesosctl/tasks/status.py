@@ -107,7 +107,7 @@ class Probe:
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
     """Returns None if some hosts of the component did not respond."""
     problems: Callable[[Any], Iterable[HostFailure]] = lambda standing: ()
-    """What a `Standing` shows to be wrong with a service that runs."""
+    """What a `Standing` shows to be wrong with a running service."""
     document: Callable[[Any], Any] = asdict
     """A `Standing` as JSON."""
 

@@ -27,7 +27,7 @@ def findings(view: HostView) -> Iterator[CheckResult]:
         yield from (view.error("firewall", problem, fix) for problem, fix in problems)
     elif missing := rules.missing(cluster, host, facts):
         message = f"{active}: bootstrap will open {rules.summary(missing)}"
-        # On an installed host, something that runs may be cut off already.
+        # On an installed host, a running service may already be cut off.
         yield view.warning("firewall", message, "mesosctl bootstrap") if facts.enabled else view.ok("firewall", message)
     else:
         yield view.ok("firewall", f"{active} has the cluster's rules")
