@@ -13,10 +13,10 @@ from pathlib import Path
 
 import click
 
-from mesosctl.apps.api_call import api_call
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import dry_run_option, would
 from mesosctl.cli.layout import say
+from mesosctl.clients.api_call import api_call
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.text import printable
 

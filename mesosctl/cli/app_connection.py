@@ -12,21 +12,21 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from mesosctl.apps.apis import ClusterApis
 from mesosctl.cli.common import about, agree, name_cluster
+from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.inventory.find import find_inventory, find_marathon
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem
 
-    from mesosctl.apps.logs import TaskLogs
-    from mesosctl.apps.master import Master
-    from mesosctl.apps.sandbox import Agents
-    from mesosctl.apps.state import Instance
     from mesosctl.cli.common import RunOptions
     from mesosctl.cli.session import Session
+    from mesosctl.clients.master import Master
+    from mesosctl.clients.sandbox import Agents
+    from mesosctl.clients.state import Instance
     from mesosctl.dev import DevCluster
+    from mesosctl.inspection.apps.logs import TaskLogs
     from mesosctl.model import Cluster, Host, Secret
     from mesosctl.transport.http import HttpServer, Login
 
@@ -122,7 +122,7 @@ class Site(ClusterApis):
 
     def ingress_lines(self, id: str) -> list[str]:
         """The URLs at which the ingress serves an app, and warnings about its labels."""
-        from mesosctl.apps.ingress import published
+        from mesosctl.inspection.apps.ingress import published
         from mesosctl.text import printable
 
         urls, problems, trial = published(self.marathon, self.cluster, id)
@@ -134,7 +134,7 @@ class Site(ClusterApis):
 
     def name_lines(self, id: str) -> list[str]:
         """The name and the VIPs at which tasks reach an app, and warnings about them."""
-        from mesosctl.apps.names import name_lines
+        from mesosctl.inspection.apps.names import name_lines
 
         return list(name_lines(self.marathon, self.cluster, id))
 
@@ -150,14 +150,14 @@ class Site(ClusterApis):
 
     def logs(self, agent_user: str | None = None) -> TaskLogs:
         """The output of tasks. `agent_user` is the value of --agent-user."""
-        from mesosctl.apps.logs import TaskLogs
+        from mesosctl.inspection.apps.logs import TaskLogs
 
         return TaskLogs(self.marathon, functools.cache(lambda: self.agents(agent_user)), direct=agent_user is not None)
 
     def agents(self, user: str | None) -> Agents:
         """The agents that the apps are on. `user` is the value of --agent-user."""
-        from mesosctl.apps import endpoints
-        from mesosctl.apps.sandbox import AGENT_PORT, Agents
+        from mesosctl.clients import endpoints
+        from mesosctl.clients.sandbox import AGENT_PORT, Agents
 
         login = _login(user, "the agents") if user is not None else None
         config = self.marathon.info().get("marathon_config") or {}
@@ -182,7 +182,7 @@ class Site(ClusterApis):
     @functools.cached_property
     def mesos(self) -> Master:
         """The leading master of the inventory, or else the one that Marathon uses. Raises MesosctlError."""
-        from mesosctl.apps.master import Master
+        from mesosctl.clients.master import Master
 
         if self.cluster and not self._user:
             return self.master()
@@ -192,7 +192,7 @@ class Site(ClusterApis):
     @functools.cached_property
     def _masters(self) -> list[str]:
         if self.cluster:
-            from mesosctl.apps import endpoints
+            from mesosctl.clients import endpoints
 
             return endpoints.masters(self.cluster)
         if url := self.marathon.master_url():
@@ -203,7 +203,7 @@ class Site(ClusterApis):
     @property
     def _mesos_login(self) -> Login | None:
         if self.cluster and not self._user:
-            from mesosctl.apps import endpoints
+            from mesosctl.clients import endpoints
             from mesosctl.model import Role
 
             return endpoints.login(self.cluster, Role.MASTER)
@@ -221,7 +221,7 @@ class Site(ClusterApis):
 
         `user` is the value of --agent-user. Raises MesosctlError.
         """
-        from mesosctl.apps import endpoints
+        from mesosctl.clients import endpoints
 
         if (
             user is None

@@ -46,8 +46,8 @@ def backup(
     everything that `mesosctl state export` saves. Changes nothing on the hosts, and does not stop anything. Data of
     tasks, such as persistent volumes, is not in it.
     """
-    from mesosctl.apps.endpoints import require_secrets
     from mesosctl.cli.session import Session
+    from mesosctl.clients.endpoints import require_secrets
     from mesosctl.inspection.disasters import lost_data
     from mesosctl.inventory.load import read
     from mesosctl.operations.backup import control_machine, secret_keys, trees, znodes

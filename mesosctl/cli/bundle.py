@@ -224,7 +224,7 @@ def _ask_hosts(inventory: Path) -> list[TargetSystem]:
 
 def _images_of(sources: Sequence[str]) -> Iterator[str]:
     """The Docker images in definitions of apps, groups and pods."""
-    from mesosctl.apps.definition import read
+    from mesosctl.definitions.files import read
 
     for source in sources:
         for definition in read(source):

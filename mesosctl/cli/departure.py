@@ -8,7 +8,6 @@ from typing import Any, TypeVar
 
 import click
 
-from mesosctl.apps.drain_plan import Move, Moves
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import connection_options
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
@@ -17,6 +16,7 @@ from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.agent_logins import Revoked, revoked_with
+from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.drain import TIMEOUT
 from mesosctl.operations.remove import Departure, FinishDeparture
 

@@ -9,8 +9,8 @@ from pathlib import PurePosixPath
 
 import click
 
-from mesosctl.apps.trash import Holdings, StoredVolume
-from mesosctl.apps.volumes import Task
+from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.clients.volumes import Task
 from mesosctl.text import host_list, plural, printable
 
 

@@ -12,7 +12,7 @@ from mesosctl.cli import outcome
 from mesosctl.text import host_list, plural
 
 if TYPE_CHECKING:
-    from mesosctl.apps.volumes import Task, Volume
+    from mesosctl.clients.volumes import Task, Volume
     from mesosctl.operations.losses import Losses
 
 

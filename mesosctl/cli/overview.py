@@ -7,8 +7,13 @@ from dataclasses import asdict
 
 import click
 
-from mesosctl.apps.client import absolute
-from mesosctl.apps.overview import (
+from mesosctl.cli.app.show import age
+from mesosctl.cli.app_connection import Site, complete_id, connection_options
+from mesosctl.cli.common import output_option, print_document, table
+from mesosctl.cli.layout import say
+from mesosctl.clients.marathon import absolute
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inspection.apps.overview import (
     RESOURCES,
     AgentOverview,
     Overview,
@@ -17,11 +22,6 @@ from mesosctl.apps.overview import (
     ordered,
     selected,
 )
-from mesosctl.cli.app_connection import Site, complete_id, connection_options
-from mesosctl.cli.app_show import age
-from mesosctl.cli.common import output_option, print_document, table
-from mesosctl.cli.layout import say
-from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.text import host_list
 
 UNKNOWN = "?"

@@ -8,11 +8,11 @@ from typing import Any
 
 import click
 
-from mesosctl.apps import secrets
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import dry_run_option, table, yes_option
 from mesosctl.errors import ExitCode, UsageError
+from mesosctl.inspection.apps import secrets
 
 
 @click.group(short_help="Set, list and remove the secrets of apps.")

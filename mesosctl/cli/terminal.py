@@ -14,7 +14,7 @@ from contextlib import ExitStack, closing, suppress
 from functools import partial
 from typing import Any
 
-from mesosctl.apps.task_session import Input, Size, TaskSession
+from mesosctl.clients.task_session import Input, Size, TaskSession
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
 _CHUNK_BYTES = 2**16

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import click
 
-from mesosctl.apps import endpoints
 from mesosctl.cli import outcome
 from mesosctl.cli.common import (
     RunOptions,
@@ -18,6 +17,7 @@ from mesosctl.cli.common import (
     yes_option,
 )
 from mesosctl.cli.session import Session, exit_code
+from mesosctl.clients import endpoints
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.model.users import LEVELS, Level, UserRecord

@@ -6,12 +6,12 @@ import time
 
 import click
 
-from mesosctl.apps.client import absolute
-from mesosctl.apps.trash import StoredVolume
 from mesosctl.cli import outcome
 from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, dry_run_option, limit_option, run_options_without, table, yes_option
 from mesosctl.cli.holdings import deleted, described, holdings_document, span, used, volume_document, volume_line
+from mesosctl.clients.marathon import absolute
+from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
 from mesosctl.text import plural

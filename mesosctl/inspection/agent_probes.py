@@ -15,11 +15,11 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Protocol
 
-from mesosctl.apps import endpoints
-from mesosctl.apps.master import Agent, Master
-from mesosctl.apps.sandbox import Tail
-from mesosctl.apps.scheduler import TransientFramework
-from mesosctl.apps.state import Instance
+from mesosctl.clients import endpoints
+from mesosctl.clients.master import Agent, Master
+from mesosctl.clients.sandbox import Tail
+from mesosctl.clients.scheduler import TransientFramework
+from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.probe_route import SshRoute
 from mesosctl.inspection.probe_tasks import NAME, NEEDS, ProbeTask, launch

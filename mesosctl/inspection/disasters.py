@@ -12,8 +12,8 @@ import zlib
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.apps import zookeeper
-from mesosctl.apps.volumes import Task, report_from_disk
+from mesosctl.clients import zookeeper
+from mesosctl.clients.volumes import Task, report_from_disk
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured

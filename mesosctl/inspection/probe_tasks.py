@@ -10,7 +10,7 @@ from concurrent.futures import Executor, Future
 from dataclasses import dataclass, field
 from typing import Any
 
-from mesosctl.apps.scheduler import TransientFramework
+from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.model import Host
 
 Json = dict[str, Any]

@@ -26,7 +26,7 @@ from mesosctl.tasks.safety_checks import identity
 from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
-    from mesosctl.apps.apis import ClusterApis
+    from mesosctl.clients.apis import ClusterApis
     from mesosctl.operations.offline import BundleSource
 
 CONTROL_MACHINE = "(control machine)"
@@ -40,7 +40,7 @@ def over_ssh(cluster: Cluster) -> Transport:
 
 
 def apis_over_ssh(cluster: Cluster) -> ClusterApis:
-    from mesosctl.apps.apis import ClusterApis
+    from mesosctl.clients.apis import ClusterApis
 
     return ClusterApis(cluster, via_ssh=True)
 

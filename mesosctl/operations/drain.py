@@ -1,4 +1,4 @@
-"""`drain` and `undrain`: take an agent out of service, and back. `mesosctl.apps.drain` moves the tasks."""
+"""`drain` and `undrain`: take an agent out of service, and back. `mesosctl.operations.apps.drain` moves the tasks."""
 
 from __future__ import annotations
 
@@ -6,10 +6,10 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from mesosctl.apps import drain_plan
-from mesosctl.apps.drain import Drain
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.apps import drain_plan
+from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 

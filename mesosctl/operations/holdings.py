@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from pathlib import PurePosixPath
 
-from mesosctl.apps.trash import Holdings, StoredVolume
-from mesosctl.apps.volumes import Task, app_of_task, app_of_volume
+from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.clients.volumes import Task, app_of_task, app_of_volume
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Role

@@ -12,7 +12,7 @@ import time
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from mesosctl.apps.volumes import Task, Volume, report_from_disk
+from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
 from mesosctl.operations import services

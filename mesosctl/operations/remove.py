@@ -11,14 +11,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from mesosctl.apps.drain_plan import Moves
-from mesosctl.apps.trash import Holdings
-from mesosctl.apps.volumes import Task
+from mesosctl.clients.trash import Holdings
+from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import reset, workflow
+from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks

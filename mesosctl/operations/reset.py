@@ -16,7 +16,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from mesosctl import tasks
-from mesosctl.apps.trash import Holdings
+from mesosctl.clients.trash import Holdings
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError

@@ -6,7 +6,6 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 
-from mesosctl.apps.restored import await_tasks
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
@@ -14,6 +13,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations import losses, services
+from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition

@@ -6,8 +6,8 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from mesosctl.apps.client import absolute
-from mesosctl.apps.trash import Holdings, StoredVolume
+from mesosctl.clients.marathon import absolute
+from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Operation, Outcome, Plan

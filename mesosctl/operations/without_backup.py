@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from mesosctl.apps.volumes import Task, Volume
+from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
 from mesosctl.operations import losses, services

@@ -13,7 +13,7 @@ from urllib.parse import SplitResult, urlsplit
 
 from testinfra.host import Host
 
-from mesosctl.apps import endpoints
+from mesosctl.clients import endpoints
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS

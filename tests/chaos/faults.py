@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from mesosctl.apps.client import MarathonClient
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from tests.chaos.steps import until
 from tests.chaos.tasks import create, remove

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
-from mesosctl.apps.client import MarathonClient
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.transport.http import HttpServer
 from tests.chaos import tasks
 from tests.chaos.faults import Fault, Site

@@ -16,9 +16,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from mesosctl.apps.wait import look
 from mesosctl.cli.app_connection import Site
 from mesosctl.errors import MesosctlError
+from mesosctl.inspection.apps.wait import look
 from mesosctl.lab import Lab
 from tests.chaos.__main__ import End, hosts, on_signals
 from tests.chaos.steps import TROUBLE, say, step, until

@@ -10,8 +10,8 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.errors import Exists, Locked, NotFound, Unavailable
+from mesosctl.clients.errors import Exists, Locked, NotFound, Unavailable
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.transport import TransportError
 from tests.chaos.steps import PATIENCE, until

@@ -9,7 +9,7 @@ from contextlib import contextmanager
 
 from kazoo.security import OPEN_ACL_UNSAFE
 
-from mesosctl.apps.zookeeper import session
+from mesosctl.clients.zookeeper import session
 from mesosctl.inventory.load import load_inventory
 from tests.cluster.conftest import Cluster, eventually
 

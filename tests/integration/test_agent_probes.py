@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.apps.master import Master
+from mesosctl.clients.master import Master
 from mesosctl.inspection import probe_tasks
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_over
 from mesosctl.model import Cluster, Host, Role

@@ -11,7 +11,7 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 from kazoo.security import CREATOR_ALL_ACL, READ_ACL_UNSAFE, make_digest_acl
 
-from mesosctl.apps.zookeeper import ForeignError
+from mesosctl.clients.zookeeper import ForeignError
 from mesosctl.operations.backup import server_files
 from mesosctl.operations.backup.contents import Znode
 from mesosctl.operations.backup.znodes import ZooKeeper as Trees

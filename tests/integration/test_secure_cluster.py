@@ -16,8 +16,8 @@ import pytest
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoAuthError
 
-from mesosctl.apps import endpoints
-from mesosctl.apps.client import MarathonClient
+from mesosctl.clients import endpoints
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inventory import edit

@@ -9,10 +9,10 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from mesosctl.apps.ingress import published
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
 from mesosctl.inspection import work_causes
+from mesosctl.inspection.apps.ingress import published
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
 from mesosctl.runtime.ingress.acme import pem

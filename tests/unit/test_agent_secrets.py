@@ -16,7 +16,7 @@ import pytest
 
 from mesosctl import tasks
 from mesosctl.ansible import agent_logins as ansible_logins
-from mesosctl.apps import endpoints
+from mesosctl.clients import endpoints
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, LoginFacts, MesosFacts
 from mesosctl.inspection.check import CheckSeverity, security

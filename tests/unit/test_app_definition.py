@@ -11,15 +11,15 @@ from typing import Any
 import pytest
 from click.testing import CliRunner
 
-from mesosctl.apps import fields
-from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.definition import Definition, load, named, of_command, read
-from mesosctl.apps.diff import check, diff, differences
-from mesosctl.apps.documents import documents
-from mesosctl.apps.edit import changed, completed, is_assignment
-from mesosctl.apps.errors import MarathonError
 from mesosctl.cli.example import example
+from mesosctl.clients.errors import MarathonError
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.definitions.documents import documents
+from mesosctl.definitions.edit import changed, completed, is_assignment
+from mesosctl.definitions.files import Definition, load, named, of_command, read
 from mesosctl.errors import UsageError
+from mesosctl.inspection.apps import fields
+from mesosctl.inspection.apps.diff import check, diff, differences
 from mesosctl.marathon_model import app_json, parse_app
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving

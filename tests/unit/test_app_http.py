@@ -16,8 +16,8 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import NameOID
 
-from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.errors import Exists, Locked, MarathonError, NotFound, Unavailable
+from mesosctl.clients.errors import Exists, Locked, MarathonError, NotFound, Unavailable
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpServer, Login

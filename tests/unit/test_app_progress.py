@@ -2,9 +2,9 @@
 
 import pytest
 
-from mesosctl.apps.state import states
-from mesosctl.apps.wait import Picture
-from mesosctl.cli.app_progress import AppLines
+from mesosctl.cli.app.progress import AppLines
+from mesosctl.clients.state import states
+from mesosctl.inspection.apps.wait import Picture
 
 
 @pytest.mark.parametrize(("tasks", "is_waiting"), [([], True), ([{"id": "t", "state": "TASK_RUNNING"}], False)])

@@ -11,20 +11,21 @@ from typing import Any
 import pytest
 
 import mesosctl.cli
-from mesosctl.apps import apply_plan, specs
-from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.definition import Definition
-from mesosctl.apps.diff import diff
-from mesosctl.apps.errors import MarathonError
-from mesosctl.apps.history import VersionHistory
-from mesosctl.apps.logs import TaskLogs
-from mesosctl.apps.state import states
-from mesosctl.apps.verdict import Judge, ReleaseFailed
-from mesosctl.apps.wait import Picture
-from mesosctl.cli.app_show import contrast
+from mesosctl.cli.app.show import contrast
 from mesosctl.cli.common import about
+from mesosctl.clients import specs
+from mesosctl.clients.errors import MarathonError
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.state import states
+from mesosctl.definitions.files import Definition, files_in
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
+from mesosctl.inspection.apps.diff import diff
+from mesosctl.inspection.apps.history import VersionHistory
+from mesosctl.inspection.apps.logs import TaskLogs
+from mesosctl.inspection.apps.verdict import Judge, ReleaseFailed
+from mesosctl.inspection.apps.wait import Picture
 from mesosctl.marathon_model import app_json, parse_app
+from mesosctl.operations.apps import apply_plan
 from mesosctl.text import printable
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
@@ -104,7 +105,7 @@ class TestPlan:
         for name in ("b.yaml", "a/c.json", "README.md", ".github/ci.yml"):
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).touch()
-        assert list(apply_plan.files_in([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
+        assert list(files_in([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
 
 
 def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:
@@ -225,11 +226,12 @@ def test_control_characters_are_shown_and_colours_dropped() -> None:
 
 def test_app_commands_print_only_through_the_filter() -> None:
     """The exceptions are the lines of `app logs`, and the coloured list of volumes, which `holdings` has filtered."""
-    files = Path(mesosctl.cli.__file__).parent.glob("app*.py")
+    cli = Path(mesosctl.cli.__file__).parent
+    files = [*cli.glob("app/*.py"), cli / "app_connection.py"]
     unfiltered = [
         (file.name, call) for file in files for call in re.findall(r"(?:echo|\bprint)\(\w*", file.read_text())
     ]
-    assert sorted(unfiltered) == [("app_destroy.py", "echo(line"), ("app_logs.py", "echo(f")]
+    assert sorted(unfiltered) == [("destroy.py", "echo(line"), ("logs.py", "echo(f")]
 
 
 def test_a_question_names_its_cluster_once() -> None:

@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.apps import restored
 from mesosctl.errors import MesosctlError
+from mesosctl.operations.apps import restored
 
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps import endpoints
-from mesosctl.apps.sandbox import CHUNK, Agents, SandboxError, Tail
-from mesosctl.apps.state import Instance
+from mesosctl.clients import endpoints
+from mesosctl.clients.sandbox import CHUNK, Agents, SandboxError, Tail
+from mesosctl.clients.state import Instance
 from mesosctl.errors import UsageError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.http import HttpServer, Login

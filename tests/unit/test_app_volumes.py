@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.apps.volumes import ask_agents, report_of
+from mesosctl.clients.volumes import ask_agents, report_of
 from mesosctl.inspection.check import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import load_inventory, read_bytes

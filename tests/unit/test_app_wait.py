@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps.client import Deployment
-from mesosctl.apps.errors import NotFound, Unavailable
-from mesosctl.apps.state import AppState, states
-from mesosctl.apps.wait import EVERY, GRACE, DeploymentError, Picture, follow
+from mesosctl.clients.errors import NotFound, Unavailable
+from mesosctl.clients.marathon import Deployment
+from mesosctl.clients.state import AppState, states
+from mesosctl.inspection.apps.wait import EVERY, GRACE, DeploymentError, Picture, follow
 from mesosctl.transport import TransportError
 
 BEGUN = "2026-01-31T12:00:00.000Z"

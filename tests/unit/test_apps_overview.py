@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps.master import Master
-from mesosctl.apps.overview import Overview, ordered, selected
+from mesosctl.clients.master import Master
+from mesosctl.inspection.apps.overview import Overview, ordered, selected
 from mesosctl.inventory.load import load_inventory
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving

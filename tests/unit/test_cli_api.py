@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from mesosctl.apps.api_call import api_call
+from mesosctl.clients.api_call import api_call
 from mesosctl.errors import ExitCode, UsageError
 from tests.unit.app_server import serving
 from tests.unit.test_cli import run

@@ -10,16 +10,16 @@ import pytest
 import yaml
 
 from mesosctl import lab
-from mesosctl.apps.apis import ClusterApis
-from mesosctl.apps.drain import Drain
-from mesosctl.apps.drain_plan import Move, Moves
-from mesosctl.apps.master import Agent
 from mesosctl.cli import check, main
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
 from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.operations import replace, secure, workflow
+from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.upgrade import steps as upgrade
@@ -92,7 +92,7 @@ def master(monkeypatch, writes):
     found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
     monkeypatch.setattr(ClusterApis, "master", lambda site: found)
     monkeypatch.setattr(Drain, "_read", lambda _: {})
-    monkeypatch.setattr("mesosctl.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
     monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
     return found
 

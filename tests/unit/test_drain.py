@@ -6,12 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.apps import drain_plan, workloads
-from mesosctl.apps import master as masters
-from mesosctl.apps.drain import Drain
-from mesosctl.apps.master import Agent, Master
+from mesosctl.clients import master as masters
+from mesosctl.clients import workloads
+from mesosctl.clients.master import Agent, Master
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host
+from mesosctl.operations.apps import drain_plan
+from mesosctl.operations.apps.drain import Drain
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 

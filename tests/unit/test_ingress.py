@@ -13,9 +13,9 @@ from aiohttp import ClientSession, web
 from aiohttp.test_utils import TestServer
 
 from mesosctl import tasks
-from mesosctl.apps.ingress import published
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
+from mesosctl.inspection.apps.ingress import published
 from mesosctl.inventory.load import read_bytes
 from mesosctl.marathon_model import App, Group, put
 from mesosctl.marathon_model.app import PortDefinition

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps.client import MarathonClient
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode
 from mesosctl.marathon_model import Setup, ValidationError
 from mesosctl.marathon_model.job import job_app

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from mesosctl.apps.secrets import read_value
 from mesosctl.errors import UsageError
+from mesosctl.inspection.apps.secrets import read_value
 from mesosctl.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
 from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, UnavailableSecretError

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from mesosctl.apps.jobs import ActiveRun
-from mesosctl.apps.master import Agent
-from mesosctl.apps.workloads import Replica, Workload
 from mesosctl.cli.patch import _plan_lines
+from mesosctl.clients.jobs import ActiveRun
+from mesosctl.clients.master import Agent
+from mesosctl.clients.workloads import Replica, Workload
 from mesosctl.marathon_model import Constraint
 from mesosctl.model import Host, Role
 from mesosctl.operations.patch.batches import Occupancy, largest, next_batch

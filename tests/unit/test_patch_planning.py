@@ -4,11 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from mesosctl.apps import drain_plan
-from mesosctl.apps.drain_plan import Moves
-from mesosctl.apps.master import Agent
-from mesosctl.apps.workloads import Replica, Workload
+from mesosctl.clients.master import Agent
+from mesosctl.clients.workloads import Replica, Workload
 from mesosctl.model import Role
+from mesosctl.operations.apps import drain_plan
+from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.planning import Turn, in_order
 from mesosctl.tasks.status import HostStatus

@@ -10,8 +10,8 @@ from unittest.mock import Mock
 import pytest
 import yaml
 
-from mesosctl.apps.apis import ClusterApis
-from mesosctl.apps.volumes import AgentReport
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.volumes import AgentReport
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts

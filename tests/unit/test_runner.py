@@ -7,11 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.apps.apis import ClusterApis
-from mesosctl.apps.drain import Drain
-from mesosctl.apps.drain_plan import Moves
-from mesosctl.apps.master import Agent
 from mesosctl.cli import root
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
 from mesosctl.engine.limit import parse
 from mesosctl.engine.lock import LocalLock
 from mesosctl.errors import MesosctlError, RefusedError
@@ -19,6 +17,8 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import replace, secure, workflow
+from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
@@ -60,7 +60,7 @@ def master():
 def hosts(cli, master, monkeypatch):  # noqa: F811
     monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
     monkeypatch.setattr(Drain, "_read", lambda _: {})
-    monkeypatch.setattr("mesosctl.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
     monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(master.agent(), (), ()))
     monkeypatch.setattr(replace, "scan", lambda *_: [])
     monkeypatch.setattr(secure, "_give_data", Mock())

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.apps import endpoints
+from mesosctl.clients import endpoints
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts

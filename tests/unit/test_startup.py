@@ -21,8 +21,9 @@ LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", 
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""
 APP_LIST_MODULES = {
     *("app_diagnosis", "errors", "frozen", "text", "inventory", "inventory.find", "transport", "transport.http"),
-    *("apps", "apps.apis", "apps.client", "apps.errors", "apps.state"),
-    *("cli", "cli.app", "cli.app_connection", "cli.app_show", "cli.common", "cli.layout"),
+    *("clients", "clients.apis", "clients.marathon", "clients.errors", "clients.state"),
+    *("cli", "cli.app", "cli.app_connection", "cli.app.show", "cli.common", "cli.layout"),
+    *("definitions", "definitions.added_fields"),
 }
 HEAVY_LIBRARIES = {"asyncio", "concurrent", "cryptography", "jinja2", "msgspec", "paramiko", "subprocess", "yaml"}
 
@@ -87,7 +88,7 @@ def test_app_list_adds_only_what_reads_an_inventory(tmp_path: Path, closed_port:
     file.write_text(f"name: one\nhosts: {{h1: {host}}}\nmarathon: {{port: {closed_port}}}\n")
     imported = imported_by_app_list("-i", str(file))
     own = {name for name in imported if name.startswith("mesosctl.")}
-    assert {name.split(".")[1] for name in own} <= PACKAGES | {"app_diagnosis", "apps", "transport"}
+    assert {name.split(".")[1] for name in own} <= PACKAGES | {"app_diagnosis", "clients", "definitions", "transport"}
     assert {name for name in own if name.startswith("mesosctl.tasks")} <= OF_TASKS
     assert {name.partition(".")[0] for name in imported} & HEAVY_LIBRARIES == {"yaml"}
 

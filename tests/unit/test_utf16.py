@@ -2,7 +2,7 @@
 
 import pytest
 
-from mesosctl.apps import definition
+from mesosctl.definitions import files as definition
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.settings.secrets import secret

@@ -6,9 +6,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.apps.apis import ClusterApis
-from mesosctl.apps.trash import Holdings, StoredVolume, Trash
-from mesosctl.apps.volumes import Task
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.trash import Holdings, StoredVolume, Trash
+from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.transport.http import HttpServer

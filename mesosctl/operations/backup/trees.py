@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 from urllib.parse import unquote
 
-from mesosctl.apps.zookeeper import ForeignError
+from mesosctl.clients.zookeeper import ForeignError
 from mesosctl.inspection.disasters import ABANDONED_NODE
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Data, Nodes, Znode

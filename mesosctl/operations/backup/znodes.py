@@ -12,7 +12,7 @@ from typing import Any
 
 from kazoo.exceptions import KazooException, NoAuthError
 
-from mesosctl.apps.zookeeper import LOGIN, ForeignError, session
+from mesosctl.clients.zookeeper import LOGIN, ForeignError, session
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.operations.backup.contents import Nodes, Znode

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
-from mesosctl.apps import drain_plan
-from mesosctl.apps.drain_plan import Moves
-from mesosctl.apps.jobs import ActiveRun
-from mesosctl.apps.master import Agent, agent_of
-from mesosctl.apps.workloads import Workload
+from mesosctl.clients.jobs import ActiveRun
+from mesosctl.clients.master import Agent, agent_of
+from mesosctl.clients.workloads import Workload
 from mesosctl.engine.rolling import BATCHES
 from mesosctl.model import Host, Role
+from mesosctl.operations.apps import drain_plan
+from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.planning import Turn, is_server
 
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from mesosctl.apps import workloads
-from mesosctl.apps.jobs import runs_by_host
+from mesosctl.clients import workloads
+from mesosctl.clients.jobs import runs_by_host
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Operation, Outcome, Plan

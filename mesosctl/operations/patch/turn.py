@@ -9,8 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl import tasks
-from mesosctl.apps import workloads
-from mesosctl.apps.master import agent_of
+from mesosctl.clients import workloads
+from mesosctl.clients.master import agent_of
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection import status

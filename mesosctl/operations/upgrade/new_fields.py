@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from pathlib import PurePosixPath
 from typing import Any
 
-from mesosctl.apps.client import MarathonClient
-from mesosctl.apps.jobs import JobClient, NoJobsError
+from mesosctl.clients.jobs import JobClient, NoJobsError
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 
 Json = dict[str, Any]

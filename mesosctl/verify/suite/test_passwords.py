@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from testinfra.host import Host
 
-from mesosctl.apps import endpoints
+from mesosctl.clients import endpoints
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check

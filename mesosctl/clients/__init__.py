@@ -1,0 +1,1 @@
+"""Clients of Marathon, the master, the agents and ZooKeeper: requests and logins."""

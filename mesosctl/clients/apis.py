@@ -1,0 +1,121 @@
+"""Clients of one cluster's Marathon, masters and agents, with its certificate authority and logins."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from mesosctl.clients.marathon import MarathonClient
+    from mesosctl.clients.master import Master
+    from mesosctl.clients.trash import Trash
+    from mesosctl.clients.volumes import AgentReport, Connect
+    from mesosctl.model import Cluster, Host
+    from mesosctl.transport.http import HttpServer, Login
+    from mesosctl.transport.ssh import Forwarder
+
+
+class ClusterApis:
+    """Creates each client on first use, so that commands import only what they need.
+
+    `url` and `login` replace the inventory's address and login of Marathon. With `via_ssh` all connections go through
+    a host of the cluster.
+    """
+
+    def __init__(
+        self,
+        cluster: Cluster | None,
+        *,
+        url: str | None = None,
+        login: Login | None = None,
+        ca_file: Path | None = None,
+        via_ssh: bool = False,
+    ) -> None:
+        self._cluster = cluster
+        self._url = url
+        self._login = login
+        self._ca_file = ca_file
+        self._via_ssh = via_ssh
+
+    @property
+    def cluster(self) -> Cluster | None:
+        return self._cluster
+
+    @property
+    def login(self) -> Login | None:
+        """The login for Marathon."""
+        if self._login or not self.cluster:
+            return self._login
+        from mesosctl.clients import endpoints
+
+        return endpoints.login(self.cluster)
+
+    @functools.cached_property
+    def marathon(self) -> MarathonClient:
+        from mesosctl.clients.marathon import MarathonClient
+
+        urls = [self._url] if self._url else []
+        if self.cluster and not urls:
+            from mesosctl.clients import endpoints
+
+            urls = endpoints.urls(self.cluster)
+        return MarathonClient([self._server(url, self.login) for url in urls])
+
+    def master(self) -> Master:
+        """The leading master of the inventory's cluster."""
+        from mesosctl.clients import endpoints
+        from mesosctl.clients.master import Master
+        from mesosctl.model import Role
+
+        login = endpoints.login(self.cluster, Role.MASTER) if self.cluster else None
+        return Master(lambda url: self._server(url, login), endpoints.masters(self.cluster) if self.cluster else [])
+
+    def trash(self) -> Trash:
+        """The agents of the inventory's cluster, for their volumes."""
+        from mesosctl.clients.trash import Trash
+
+        assert self.cluster
+        return Trash(self.cluster, self._to_agents(self.cluster))
+
+    def agent_reports(self, hosts: Sequence[Host]) -> list[AgentReport]:
+        """The tasks and volumes of these hosts' agents."""
+        from mesosctl.clients.volumes import ask_agents
+
+        assert self.cluster
+        return ask_agents(self.cluster, self._to_agents(self.cluster), hosts)
+
+    def close(self) -> None:
+        """End the connections over SSH."""
+        if forwarder := self.__dict__.get("_forwarder"):
+            forwarder.close()
+
+    def _to_agents(self, cluster: Cluster) -> Connect:
+        from mesosctl.clients import endpoints
+
+        _ = self._forwarder  # created now, because several threads will connect
+        return lambda url: self._server(url, endpoints.agent_login(cluster, url))
+
+    def _server(self, url: str, login: Login | None) -> HttpServer:
+        from mesosctl.transport.http import HttpServer
+
+        if not self.cluster:
+            return HttpServer(url, login=login, ca_file=self._ca_file)
+        from mesosctl.clients import endpoints
+
+        if not self._ca_file:
+            endpoints.require_secrets(self.cluster)
+        dial = self._forwarder.dial if self._forwarder else None
+        authorities = endpoints.authorities(self.cluster)
+        advice = {} if self._ca_file else endpoints.advice(self.cluster)
+        return HttpServer(url, login=login, ca_file=self._ca_file, authorities=authorities, dial=dial, advice=advice)
+
+    @functools.cached_property
+    def _forwarder(self) -> Forwarder | None:
+        if not self.cluster or not (self._via_ssh or any(host.ssh.address for host in self.cluster.hosts)):
+            return None
+        from mesosctl.model import Role
+        from mesosctl.transport.ssh import Forwarder
+
+        return Forwarder(self.cluster, next(iter(self.cluster.with_role(Role.MARATHON)), self.cluster.hosts[0]))

@@ -1,0 +1,102 @@
+"""Turns Marathon's refusals into errors that say what to do."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import Any
+
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.transport.http import HttpAnswer
+
+AGAIN = (502, 503, 504)
+"""Statuses of a Marathon that does not know or reach the leader."""
+_VAGUE = ("Object is not valid", "Invalid JSON")
+"""Marathon's headlines for wrong fields, also in a file that was YAML."""
+LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
+
+
+class MarathonError(MesosctlError):
+    """Marathon refused a request, or could not carry it out."""
+
+
+class NotFound(MarathonError):
+    """There is no such app, version or deployment."""
+
+
+class Unavailable(MarathonError):
+    """No Marathon leads at the moment. A new leader is elected soon."""
+
+
+class Exists(RefusedError):
+    """An app or group with that id already exists."""
+
+
+class Locked(RefusedError):
+    """A deployment of the same app is in progress."""
+
+
+def failure(answer: HttpAnswer, where: str, sent: object = None) -> MesosctlError:
+    """The error for an answer whose status is 400 or more. `sent` is the request's JSON."""
+    try:
+        body = answer.json
+    except ValueError:
+        body = None
+    body = body if isinstance(body, dict) else {}
+    message = str(
+        body.get("message") or answer.body[:300].decode(errors="replace").strip() or f"status {answer.status}"
+    )
+    if answer.status == 409 and body.get("deployments"):
+        return _locked(body["deployments"], where)
+    if answer.status == 409:
+        return Exists(message, where=where)
+    if answer.status in (400, 422):
+        return refused({**body, "message": message}, where, sent)
+    if answer.status == 401:
+        return MarathonError("requires a login", where=where, fix="use --user NAME or --user NAME:env:VARIABLE")
+    if answer.status == 403:
+        return MarathonError(message, where=where, fix="ask an admin, or use another login with --user")
+    if answer.status == 404:
+        return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
+    if answer.status in AGAIN:
+        return Unavailable(
+            message, where=where, fix="try again; if no leader is elected soon, mesosctl doctor says why"
+        )
+    return MarathonError(f"{message} (status {answer.status})", where=where)
+
+
+def refused(body: dict[str, Any], where: str, sent: object = None) -> MarathonError:
+    """The error for a definition that is not valid, from Marathon's JSON about it."""
+    message, details = str(body["message"]), _details(body, sent)
+    if details and message in _VAGUE:
+        message = "the definition is not valid"
+    return MarathonError("\n".join([f"{message}:", *details]) if details else message, where=where)
+
+
+def _locked(deployments: Iterable[Any], where: str) -> Locked:
+    ids = [str(each.get("id")) for each in deployments if isinstance(each, dict)]
+    return Locked(
+        f"an earlier deployment is still in progress: {', '.join(ids)}",
+        where=where,
+        fix=LOCKED_FIX,
+    )
+
+
+def _details(body: dict[str, Any], sent: object) -> list[str]:
+    """A line for each wrong field, such as `  /container/docker/image: must not be empty`."""
+    from mesosctl.clients.type_errors import explained  # commands that succeed start faster without it
+
+    details = body.get("details")
+    if isinstance(details, str):
+        return [f"  {details}"]
+    lines = []
+    for each in details if isinstance(details, list) else ():
+        if isinstance(each, dict):
+            path, wrong = each.get("path") or "/", each.get("errors") or []
+            wrong = wrong if isinstance(wrong, list) else [wrong]
+            errors = [explained(str(path), _one(error), sent) for error in wrong]
+            lines.append(f"  {errors[0][0] if errors else path}: {'; '.join(message for _, message in errors)}")
+    return lines
+
+
+def _one(wrong: object) -> str:
+    return str(wrong.get("error", wrong)) if isinstance(wrong, dict) else str(wrong)

@@ -1,0 +1,233 @@
+"""Runs a command in a task, as a nested container session of the agent's operator API.
+
+One connection starts the command and carries its output; the agent kills the command when that connection ends.
+A second one carries its input and the size of its terminal.
+"""
+
+from __future__ import annotations
+
+import base64
+import http.client
+import json
+import os
+import signal
+import uuid
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import closing, suppress
+from typing import Any
+
+from mesosctl.clients.state import AppState, Instance
+from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.transport.http import HttpServer
+
+Json = dict[str, Any]
+Size = tuple[int, int]
+"""Rows and columns."""
+Input = bytes | Size | None
+"""Data (empty at its end), a new size of the terminal, or None as a sign of life."""
+
+SHELL = ("/bin/sh", "-c", "command -v bash >/dev/null && exec bash; exec /bin/sh")
+SILENCE_SECONDS = 100.0
+"""An agent sends a heartbeat every 30 seconds."""
+_RECORDS = "application/recordio"
+_JSON = "application/json"
+_AGENT_STATE = "mesosctl nodes shows the state of the agent"
+_CANNOT_RUN = {"No such file or directory": 127, "Permission denied": 126, "Exec format error": 126}
+"""The exit codes that a shell has for these errors."""
+
+
+class SessionError(MesosctlError):
+    """The command did not start, or its result is unknown."""
+
+    exit_code = ExitCode.NOT_EXECUTED
+
+
+class CannotRunError(MesosctlError):
+    """The task has no such program, or it is not executable."""
+
+    def __init__(self, program: str, reason: str) -> None:
+        super().__init__(reason, where=program)
+        self.code = _CANNOT_RUN[reason]
+
+
+def choose_instance(state: AppState, name: str | None) -> Instance:
+    """The named instance, or else a running one: preferably current and healthy. Raises MesosctlError."""
+    if name:
+        return state.instance(name)
+    running = [each for each in state.instances if each.state == "TASK_RUNNING"]
+    if not running:
+        raise SessionError(f"{state.id} has no running instance")
+    return min(running, key=lambda each: (each.outdated, each.healthy is False, each.since, each.task))
+
+
+def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
+    """The id of the task to enter, and in a pod the name of its container. Raises UsageError."""
+    tasks = {task.removeprefix(f"{instance.task}.").partition(".")[0]: task for task in instance.containers}
+    if not tasks and container:
+        raise UsageError(f"{id} is an app, and only pods have named containers", fix="leave out --container")
+    if not tasks:
+        return instance.task, ""
+    name = container or next((name for name, task in tasks.items() if running(task)), next(iter(tasks)))
+    if name not in tasks:
+        raise UsageError(f"{id} has no container {name}", fix=f"choose one of: {', '.join(tasks)}")
+    return tasks[name], name
+
+
+def running_containers(agent_state: Json) -> dict[str, Json]:
+    """The container id of each running task in an agent's `/state`."""
+    containers = {}
+    for framework in agent_state.get("frameworks") or ():
+        for executor in framework.get("executors") or ():
+            for task in executor.get("tasks") or ():
+                own = [(each.get("container_status") or {}).get("container_id") for each in task.get("statuses") or ()]
+                # The first status of a pod's task names its executor's container, whose user may be root.
+                if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
+                    containers[task["id"]] = next(filter(None, reversed(own)), {"value": executor["container"]})
+    return containers
+
+
+class TaskAgent:
+    """The agent of a task. `connect` makes a new client of it, because each stream needs its own."""
+
+    def __init__(self, connect: Callable[[], HttpServer], host: str) -> None:
+        self.connect = connect
+        self.host = host
+
+    def containers(self) -> dict[str, Json]:
+        """See `running_containers`. Raises MesosctlError."""
+        with closing(self.connect()) as server:
+            answer = server.get("/state")
+        if answer.status != 200:
+            raise self.refusal(answer.status, answer.body)
+        return running_containers(answer.json)
+
+    def call(self, kind: str, **fields: object) -> Json:
+        """Raises MesosctlError."""
+        with closing(self.connect()) as server:
+            answer = server.request("POST", "/api/v1", _call(kind, **fields), headers={"Accept": _JSON})
+        if answer.status != 200:
+            raise self.refusal(answer.status, answer.body)
+        return dict(answer.json.get(kind.lower(), {})) if answer.body else {}
+
+    def refusal(self, status: int, body: bytes) -> SessionError:
+        said = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
+        if status == 401:
+            return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
+        if status in (404, 502) and not said.endswith("cannot be found"):  # from the master, about the agent
+            return SessionError(said, fix=_AGENT_STATE)
+        fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
+        return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
+
+
+class TaskSession:
+    """A command in a task's container. `feed` and `interrupt` may be called from other threads."""
+
+    def __init__(self, agent: TaskAgent, parent: Json) -> None:
+        self._agent = agent
+        self._id = {"value": f"exec-{uuid.uuid4()}", "parent": parent}
+        self._server = agent.connect()
+        self._input_failure = ""
+
+    def start(self, command: Sequence[str], size: Size | None, variables: Mapping[str, str]) -> None:
+        """With a `size` the command gets a terminal. Raises MesosctlError."""
+        environment = {"variables": [{"name": name, "value": value} for name, value in variables.items()]}
+        info = {"shell": False, "value": command[0], "arguments": list(command), "environment": environment}
+        terminal = {"container": {"type": "MESOS", "tty_info": _tty_info(size)}} if size else {}
+        call = _call("LAUNCH_NESTED_CONTAINER_SESSION", container_id=self._id, command=info, **terminal)
+        headers = {"Content-Type": _JSON, "Accept": _RECORDS, "Message-Accept": _JSON}
+        self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
+        if self._output.status != 200:
+            refusal = self._agent.refusal(self._output.status, self._output.read())
+            reasons = (each for each in _CANNOT_RUN if refusal.what.endswith(f"{each}: {command[0]!r}"))
+            reason = next(reasons, None)
+            raise CannotRunError(command[0], reason) if reason else refusal
+
+    def output(self) -> Iterator[tuple[bool, bytes]]:
+        """Yields data until the command has ended, each with whether it is standard error. Raises SessionError."""
+        try:
+            for record in _records(self._output):
+                if data := record.get("data"):
+                    yield data["type"] == "STDERR", base64.b64decode(data.get("data", ""))
+        except (OSError, http.client.HTTPException, ValueError):
+            what = "the connection was lost before the command ended; it may have done part of its work"
+            raise SessionError(what, where=self._agent.host, fix=_AGENT_STATE) from None
+
+    def feed(self, inputs: Iterable[Input]) -> None:
+        """Send the input. If that fails the command is killed, because it would wait or take a part for the whole."""
+
+        def records() -> Iterator[bytes]:
+            yield _record(type="CONTAINER_ID", container_id=self._id)
+            for each in inputs:
+                yield _record(type="PROCESS_IO", process_io=_process_io(each))
+
+        headers = {"Content-Type": _RECORDS, "Message-Content-Type": _JSON, "Accept": _JSON}
+        try:
+            with closing(self._agent.connect()) as server:
+                answer = server.open("POST", "/api/v1", records(), headers, None)
+                if answer.status != 200:
+                    raise self._agent.refusal(answer.status, answer.read())
+        except (MesosctlError, OSError, http.client.HTTPException) as error:
+            # This also happens if the command has ended without reading everything; then the signal does nothing.
+            self._input_failure = error.what if isinstance(error, MesosctlError) else str(error)
+            self._kill(signal.SIGKILL)
+
+    def interrupt(self) -> None:
+        self._kill(signal.SIGINT)
+
+    def exit_code(self) -> int:
+        """The command's, or 128 plus the signal that ended it. Raises MesosctlError."""
+        try:
+            status = self._agent.call("WAIT_NESTED_CONTAINER", container_id=self._id).get("exit_status")
+        except SessionError as error:
+            if not error.what.endswith("cannot be found"):
+                raise
+            raise SessionError("the task ended while the command was running", where=self._agent.host) from None
+        with suppress(MesosctlError):  # otherwise the agent forgets it with its task
+            self._agent.call("REMOVE_NESTED_CONTAINER", container_id=self._id)
+        if status is None:
+            raise SessionError("the command has ended, but its exit code is unknown", where=self._agent.host)
+        code = os.waitstatus_to_exitcode(status)
+        code = code if code >= 0 else 128 - code
+        if self._input_failure and code == 128 + signal.SIGKILL:
+            what = f"the command was killed, because its input could not be sent: {self._input_failure}"
+            raise SessionError(what, where=self._agent.host)
+        return code
+
+    def close(self) -> None:
+        """Disconnect, which ends the command."""
+        self._server.abort()
+        self._server.close()
+
+    def _kill(self, number: int) -> None:
+        with suppress(MesosctlError):
+            self._agent.call("KILL_NESTED_CONTAINER", container_id=self._id, signal=int(number))
+
+
+def _call(kind: str, **fields: object) -> Json:
+    return {"type": kind, kind.lower(): fields}
+
+
+def _tty_info(size: Size) -> Json:
+    return {"window_size": {"rows": size[0], "columns": size[1]}}
+
+
+def _process_io(item: Input) -> Json:
+    if isinstance(item, bytes):
+        return {"type": "DATA", "data": {"type": "STDIN", "data": base64.b64encode(item).decode()}}
+    control = {"type": "TTY_INFO", "tty_info": _tty_info(item)} if item else {"type": "HEARTBEAT", "heartbeat": {}}
+    return {"type": "CONTROL", "control": control}
+
+
+def _record(**fields: object) -> bytes:
+    message = json.dumps(_call("ATTACH_CONTAINER_INPUT", **fields)).encode()
+    return b"%d\n%s" % (len(message), message)
+
+
+def _records(answer: http.client.HTTPResponse) -> Iterator[Json]:
+    # `readline` would take a broken connection for the end of the answer.
+    rest = b""
+    while piece := answer.read1(2**18):
+        rest += piece
+        while (start := rest.find(b"\n") + 1) and len(rest) >= (end := start + int(rest[:start])):
+            yield json.loads(rest[start:end])
+            rest = rest[end:]

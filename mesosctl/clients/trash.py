@@ -1,0 +1,151 @@
+"""A client of the bundled agent's trash: live and destroyed volumes in detail, and the calls that restore and purge."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from dataclasses import asdict, dataclass, replace
+
+from mesosctl.clients import endpoints
+from mesosctl.clients.specs import has_volumes, is_pod
+from mesosctl.clients.volumes import (
+    PARALLEL,
+    AgentReport,
+    Connect,
+    Json,
+    NotFoundOnAgent,
+    Task,
+    Volume,
+    agent_json,
+    app_of_volume,
+    ask_agents,
+)
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Cluster, Host, Role
+
+
+@dataclass(frozen=True, slots=True)
+class StoredVolume(Volume):
+    """A live volume, or a destroyed one in the trash. Times are in seconds since the epoch; None means unknown."""
+
+    entry: str = ""
+    """Its id in the trash; "" for a live volume."""
+    disk: str = ""
+    """The root of its disk. Data are not moved from one disk to another."""
+    used_bytes: int | None = None
+    since: float | None = None
+    """When it was created, or for an entry when it was destroyed."""
+    expires: float | None = None
+    claim: str = ""
+    """Of an entry: the next volume on its disk whose id begins like this starts with its data."""
+    empty: bool = False
+    used_by: tuple[str, ...] = ()
+    """The executors that hold it."""
+
+
+@dataclass(frozen=True, slots=True)
+class Holdings:
+    """What is on one agent."""
+
+    host: str
+    tasks: tuple[Task, ...] = ()
+    volumes: tuple[StoredVolume, ...] = ()
+    trash: tuple[StoredVolume, ...] = ()
+    retention: float = 0.0
+    """How many seconds it keeps a destroyed volume."""
+    error: MesosctlError | None = None
+    """Why the agent gave no report. It may then hold anything."""
+    work_dir: str = ""
+    """Set by operations that empty it."""
+
+    def of(self, is_selected: Callable[[str], bool]) -> Holdings:
+        """The part that belongs to some apps and pods."""
+        return replace(
+            self,
+            tasks=tuple(each for each in self.tasks if is_selected(each.app)),
+            volumes=tuple(each for each in self.volumes if is_selected(each.app)),
+            trash=tuple(each for each in self.trash if is_selected(each.app)),
+        )
+
+
+class Trash:
+    """The agents of a cluster, each asked directly."""
+
+    def __init__(self, cluster: Cluster, connect: Connect) -> None:
+        self._cluster = cluster
+        self._connect = connect
+
+    def holdings(self, hosts: Sequence[Host] | None = None, *, measure: bool = False) -> list[Holdings]:
+        """Ask the agents among `hosts` (default: all). With `measure` they add up the files of each volume."""
+        reports = ask_agents(self._cluster, self._connect, hosts)
+        with ThreadPoolExecutor(PARALLEL) as pool:
+            return list(pool.map(lambda report: self._in_detail(report, measure), reports))
+
+    def holdings_of(self, apps: Sequence[Json]) -> list[Holdings]:
+        """The tasks and live volumes of apps and pods. For apps without volumes, only their hosts are asked."""
+        asks_all = any(has_volumes(app) or is_pod(app) for app in apps)
+        names = {task.get("host") for app in apps for task in app.get("tasks") or ()}
+        hosts = [host for host in self._cluster.hosts if asks_all or names & {host.name, host.address}]
+        return self._live({app["id"] for app in apps}.__contains__, hosts)
+
+    def holdings_below(self, groups: Sequence[str]) -> list[Holdings]:
+        """The tasks and live volumes of all apps and pods in these groups."""
+        prefixes = tuple(group.rstrip("/") + "/" for group in groups)
+        return self._live(lambda app: app.startswith(prefixes), self._cluster.hosts)
+
+    def restore(self, entry: StoredVolume, volume: StoredVolume) -> None:
+        """Put an entry's data into a volume. The agent refuses if it is in use, or no longer empty as reported."""
+        call = {"entry": entry.entry, "volume": volume.id, "replace": not volume.empty}
+        self._ask(entry.host, "POST", "/trash/restore", call)
+
+    def claim(self, entry: StoredVolume, prefix: str) -> None:
+        self._ask(entry.host, "POST", "/trash/restore", {"entry": entry.entry, "claim": prefix})
+
+    def purge(self, entry: StoredVolume) -> None:
+        self._ask(entry.host, "POST", "/trash/purge", {"entry": entry.entry})
+
+    def _live(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
+        """Agents measure all their volumes, so only those with a selected one are asked for that."""
+        holdings = {agent.host: agent.of(is_selected) for agent in self.holdings(hosts)}
+        holders = [self._cluster.host(name) for name, agent in holdings.items() if agent.volumes]
+        holdings |= {agent.host: agent.of(is_selected) for agent in self.holdings(holders, measure=True)}
+        return [replace(agent, trash=()) for agent in holdings.values()]
+
+    def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
+        volumes = tuple(StoredVolume(**asdict(each)) for each in report.volumes)
+        plain = Holdings(report.host, report.tasks, volumes, error=report.error)
+        if report.error or self._cluster.distribution != "bundled":
+            return plain
+        try:
+            listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")
+        except NotFoundOnAgent:  # an earlier release
+            return plain
+        except MesosctlError as error:
+            return replace(plain, error=error)
+        volumes, trash = (tuple(_stored(report.host, each) for each in listing[key]) for key in ("volumes", "trash"))
+        return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"])
+
+    def _ask(self, host: str, method: str, path: str, body: object = None) -> Json:
+        with closing(self._connect(endpoints.url(self._cluster, self._cluster.host(host), Role.AGENT))) as server:
+            return agent_json(server, host, method, path, body)
+
+
+def _stored(host: str, view: Json) -> StoredVolume:
+    return StoredVolume(
+        host=host,
+        app=app_of_volume(view["id"]),
+        id=view["id"],
+        path=view["path"],
+        container_path=view["container_path"],
+        role=view["role"],
+        megabytes=view["megabytes"],
+        entry=view.get("entry", ""),
+        disk=view["disk"],
+        used_bytes=view["used_bytes"],
+        since=view.get("trashed") or view.get("created"),
+        expires=view.get("expires"),
+        claim=view.get("claim", ""),
+        empty=view.get("empty", False),
+        used_by=tuple(view.get("used_by", ())),
+    )

@@ -1,0 +1,184 @@
+"""Persistent volumes and running tasks, as the agents themselves report them.
+
+Masters and Marathon know only what ZooKeeper holds, which may be lost or older than the hosts. So each agent of the
+inventory is asked directly, registered or not. `/state` is the same in every release, and in Apache Mesos.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+from pathlib import PurePosixPath
+from typing import Any
+
+from mesosctl.clients import endpoints
+from mesosctl.errors import MesosctlError
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.transport.http import HttpServer
+
+Json = dict[str, Any]
+Connect = Callable[[str], HttpServer]
+"""Connects to the agent with this URL, with the operator's login. Called from several threads."""
+
+PARALLEL = 32
+_UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
+_MARATHON_TASK = re.compile(rf"(.+?)\.(?:instance-|marathon-)?{_UUID}(?:\..+)?")
+_MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}")
+
+
+class NotFoundOnAgent(MesosctlError):
+    """The agent has no such route, volume or entry."""
+
+
+@dataclass(frozen=True, slots=True)
+class Volume:
+    """A persistent volume."""
+
+    host: str
+    app: str
+    """The id of its app or pod, such as `/shop/db`; "" if it belongs to another framework than Marathon."""
+    id: str
+    """The persistence id."""
+    path: str
+    """Its directory on the host."""
+    container_path: str
+    role: str
+    megabytes: float
+    """The space that is reserved for it."""
+    framework_id: str = ""
+    """Of the Marathon that has reserved it; "" if that is unknown."""
+
+
+@dataclass(frozen=True, slots=True)
+class Task:
+    """A running or starting task."""
+
+    host: str
+    app: str
+    """The id of its app or pod; "" if it belongs to another framework than Marathon."""
+    id: str
+    framework: str
+    """The framework's name."""
+    framework_id: str
+
+
+@dataclass(frozen=True, slots=True)
+class AgentReport:
+    host: str
+    volumes: tuple[Volume, ...] = ()
+    tasks: tuple[Task, ...] = ()
+    error: MesosctlError | None = None
+    """Why the agent gave no report. It may then have any volumes and tasks."""
+
+
+def ask_agents(cluster: Cluster, connect: Connect, hosts: Sequence[Host] | None = None) -> list[AgentReport]:
+    """Return a report for each agent among `hosts` (default: all), in their order. Failures are in the reports."""
+
+    def ask(host: Host) -> AgentReport:
+        try:
+            server = connect(endpoints.url(cluster, host, Role.AGENT))
+            try:
+                state = agent_json(server, host.name, "GET", "/state")
+            finally:
+                server.close()
+        except MesosctlError as error:
+            return AgentReport(host.name, error=error)
+        return report_of(host.name, state, cluster.mesos.agent.work_dir)
+
+    agents = [host for host in (cluster.hosts if hosts is None else hosts) if host.has(Role.AGENT)]
+    with ThreadPoolExecutor(PARALLEL) as pool:
+        return list(pool.map(ask, agents))
+
+
+def agent_json(server: HttpServer, host: str, method: str, path: str, body: object = None) -> Json:
+    """Send a request to an agent and return its answer. Raises MesosctlError."""
+    answer = server.request(method, path, body)
+    if answer.status != 200:
+        reason = answer.body[:500].decode(errors="replace").strip() or f"status {answer.status}"
+        fix = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
+        error = NotFoundOnAgent if answer.status == 404 else MesosctlError
+        raise error(f"the agent refuses {path}: {reason}", where=host, fix=fix if answer.status == 401 else None)
+    try:
+        document = answer.json
+    except ValueError:
+        document = None
+    if not isinstance(document, dict):
+        raise MesosctlError(f"{server.name} does not answer as a Mesos agent", where=host)
+    return document
+
+
+def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
+    """Read an agent's `/state`. `work_dir` is used if the agent does not show its flags."""
+    work_dir = (state.get("flags") or {}).get("work_dir") or work_dir
+    volumes = (
+        _volume(host, role, resource, work_dir)
+        for role, resources in (state.get("reserved_resources_full") or {}).items()
+        for resource in resources
+        if (resource.get("disk") or {}).get("persistence")
+    )
+    return AgentReport(host, tuple(sorted(volumes, key=lambda each: each.id)), tuple(_tasks(host, state)))
+
+
+def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
+    """What the files of an agent show while it is stopped. Volumes on other disks than its work_dir's are missing."""
+    paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
+    volumes = (
+        Volume(host, app_of_volume(path.name), path.name, str(path), "", path.parent.name.replace(" ", "/"), 0.0)
+        for path in paths
+    )
+    tasks = (
+        Task(host, _app(_MARATHON_TASK.fullmatch(task)), task, facts.frameworks.get(owner, owner), owner)
+        for task, owner in facts.owners.items()
+    )
+    return AgentReport(host, tuple(volumes), tuple(tasks))
+
+
+def app_of_volume(persistence_id: str) -> str:
+    """The app or pod in a persistence id of Marathon, `shop_db#data#UUID`; "" for any other id."""
+    return _app(_MARATHON_VOLUME.fullmatch(persistence_id))
+
+
+def app_of_task(task_id: str) -> str:
+    """The app or pod in a task id of Marathon; "" for any other id."""
+    return _app(_MARATHON_TASK.fullmatch(task_id))
+
+
+def _app(match: re.Match[str] | None) -> str:
+    return "/" + match[1].replace("_", "/") if match else ""
+
+
+def _volume(host: str, role: str, resource: Json, work_dir: str) -> Volume:
+    disk = resource["disk"]
+    persistence_id, source = disk["persistence"]["id"], disk.get("source") or {}
+    if mount := (source.get("mount") or {}).get("root"):
+        path = PurePosixPath(work_dir, mount)
+    else:
+        root = (source.get("path") or {}).get("root") or ""
+        path = PurePosixPath(work_dir, root, "volumes", "roles", role.replace("/", " "), persistence_id)
+    return Volume(
+        host=host,
+        app=app_of_volume(persistence_id),
+        id=persistence_id,
+        path=str(path),
+        container_path=(disk.get("volume") or {}).get("container_path", ""),
+        role=role,
+        megabytes=(resource.get("scalar") or {}).get("value", 0.0),
+        framework_id=_reserved_by(resource),
+    )
+
+
+def _reserved_by(resource: Json) -> str:
+    reservation = (resource.get("reservations") or [resource.get("reservation") or {}])[-1]
+    labels = (reservation.get("labels") or {}).get("labels") or ()
+    return next((label.get("value", "") for label in labels if label.get("key") == "marathon_framework_id"), "")
+
+
+def _tasks(host: str, state: Json) -> Iterator[Task]:
+    for framework in state.get("frameworks") or ():
+        for executor in framework.get("executors") or ():
+            for task in (*(executor.get("tasks") or ()), *(executor.get("queued_tasks") or ())):
+                app = app_of_task(task["id"])
+                yield Task(host, app, task["id"], framework.get("name") or framework["id"], framework["id"])

@@ -1,0 +1,145 @@
+"""Marathon's apps and pods in one form: where their instances run, what they need, and how they are scaled."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.master import SCALARS, Agent
+from mesosctl.marathon_model import SINGLE_INSTANCE, Constraint
+
+Json = dict[str, Any]
+_ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
+"""States of tasks, and of a pod's instances, that no longer serve."""
+
+
+@dataclass(frozen=True, slots=True)
+class Replica:
+    """A task of an app, or an instance of a pod."""
+
+    id: str
+    agent_id: str
+    hostname: str
+    ready: bool
+    """Whether it runs, and passes its health and readiness checks."""
+    ending: bool = False
+
+    def is_on(self, agent: Agent) -> bool:
+        # Older Marathons name only the host of a pod's instance.
+        return self.agent_id == agent.id if self.agent_id else self.hostname == agent.hostname
+
+
+@dataclass(frozen=True, slots=True)
+class Workload:
+    """An app or a pod."""
+
+    id: str
+    instances: int
+    replicas: tuple[Replica, ...]
+    constraints: tuple[Constraint, ...]
+    needs: Mapping[str, float]
+    """The scalar resources of one instance."""
+    pinned: str
+    """Why a further instance cannot take the place of one that runs, "" if it can."""
+    actions: tuple[str, ...]
+    """What deployments do to it at the moment, such as `ScaleApplication`; `Wait` if a later step concerns it."""
+    pod: Json | None = None
+    """The definition of a pod, which can only be changed as a whole."""
+
+    def on(self, agent: Agent) -> list[Replica]:
+        return [each for each in self.replicas if each.is_on(agent) and not each.ending]
+
+    def outside(self, agent: Agent) -> list[Replica]:
+        return [each for each in self.replicas if not each.is_on(agent) and not each.ending]
+
+    @property
+    def ready(self) -> int:
+        return sum(each.ready for each in self.replicas)
+
+    @property
+    def is_scaling(self) -> bool:
+        """Whether a deployment changes its number of instances, and nothing else."""
+        return bool(self.actions) and all(action.startswith("Scale") for action in self.actions)
+
+
+def read(marathon: MarathonClient) -> dict[str, Workload]:
+    """All apps and pods, by id."""
+    actions: dict[str, tuple[str, ...]] = defaultdict(tuple)
+    for deployment in marathon.deployments():
+        current = {each.get("app") or each.get("pod"): each["action"] for each in deployment.get("currentActions", ())}
+        for id in (*deployment.get("affectedApps", ()), *deployment.get("affectedPods", ())):
+            actions[id] += (current.get(id, "Wait"),)
+    found = [_app(app, actions[app["id"]]) for app in marathon.apps(embed=("tasks", "readiness"))]
+    found += [_pod(status, actions[status["id"]]) for status in marathon.pods()]
+    return {each.id: each for each in found}
+
+
+def scale(marathon: MarathonClient, workload: Workload, instances: int) -> None:
+    """Set the number of instances. Replaces a deployment that only scales, and raises Locked for any other."""
+    if workload.pod is None:
+        marathon.update(workload.id, {"instances": instances}, force=workload.is_scaling)
+    else:
+        scaling = {**workload.pod.get("scaling", {"kind": "fixed"}), "instances": instances}
+        marathon.update_pod({**workload.pod, "scaling": scaling}, force=workload.is_scaling)
+
+
+def retire(marathon: MarathonClient, workload: Workload, ids: Sequence[str]) -> None:
+    """Kill these instances, and scale down by as many. Raises as `scale` does."""
+    if workload.pod is None:
+        marathon.kill(ids, scale=True, force=workload.is_scaling)
+    else:
+        # Pods have no call for both. Marathon scales down by the instances that it has just begun to start.
+        marathon.remove_pod_instances(workload.id, ids)
+        scale(marathon, workload, workload.instances - len(ids))
+
+
+def _app(app: Json, actions: tuple[str, ...]) -> Workload:
+    unready = {each.get("taskId") for each in app.get("readinessCheckResults") or () if not each.get("ready")}
+
+    def replica(task: Json) -> Replica:
+        passed = sum(bool(result and result.get("alive")) for result in task.get("healthCheckResults") or ())
+        healthy = passed >= len(app.get("healthChecks") or ())
+        ready = task.get("state") == "TASK_RUNNING" and healthy and task["id"] not in unready
+        return Replica(task["id"], task.get("slaveId", ""), task.get("host", ""), ready, task.get("state") in _ENDING)
+
+    volumes = (app.get("container") or {}).get("volumes") or ()
+    pinned = ""
+    if app.get("residency") or any(volume.get("persistent") for volume in volumes):
+        pinned = "it has local volumes"
+    elif any(volume.get("external") for volume in volumes):
+        pinned = "only one instance can use its external volume"
+    elif (app.get("labels") or {}).get(SINGLE_INSTANCE) == "true":
+        pinned = "it may have only a single instance"
+    return Workload(
+        id=app["id"],
+        instances=app["instances"],
+        replicas=tuple(map(replica, app.get("tasks") or ())),
+        constraints=tuple(Constraint(*each) for each in app.get("constraints") or ()),
+        needs={name: app.get(name) or 0 for name in SCALARS},
+        pinned=pinned,
+        actions=actions,
+    )
+
+
+def _pod(status: Json, actions: tuple[str, ...]) -> Workload:
+    pod = status["spec"]
+    constraints = pod.get("scheduling", {}).get("placement", {}).get("constraints", ())
+    parts = [pod.get("executorResources", {}), *(container["resources"] for container in pod["containers"])]
+
+    def replica(instance: Json) -> Replica:
+        agent, state = (instance.get("agentId", ""), instance.get("agentHostname", "")), instance.get("status")
+        return Replica(instance["id"], *agent, ready=state == "STABLE", ending=state in _ENDING)
+
+    return Workload(
+        id=status["id"],
+        instances=pod.get("scaling", {}).get("instances", 1),
+        replicas=tuple(replica(each) for each in status.get("instances", ()) if each.get("agentHostname")),
+        constraints=tuple(Constraint(each["fieldName"], each["operator"], each.get("value")) for each in constraints),
+        needs={name: sum(part.get(name, 0) for part in parts) for name in SCALARS},
+        pinned="it has local volumes" if any(volume.get("persistent") for volume in pod.get("volumes", ())) else "",
+        actions=actions,
+        pod=pod,
+    )

@@ -1,0 +1,187 @@
+"""Reads definitions of apps, pods and groups from JSON or YAML, in files or standard input.
+
+A file may contain one object, a list of them, or several YAML documents. An object with `containers` is a pod, one with
+`apps`, `pods` or `groups` is a group. What `app list` and `app show` print, and exports of `/v2/apps`, `/v2/pods`,
+`/v2/pods/::status` and `/v2/groups`, are read as the definitions in them.
+
+`load` gives the definitions as they are written; their `members` are single apps, pods and groups.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.definitions.documents import documents
+from mesosctl.errors import UsageError
+from mesosctl.text import decoded
+
+Json = dict[str, Any]
+Kind = Literal["app", "pod", "group"]
+STDIN = "-"
+ROOT = "/"
+SUFFIXES = (".json", ".yaml", ".yml")
+CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
+"""The lists of a group."""
+
+
+@dataclass(frozen=True, slots=True)
+class Definition:
+    source: str
+    """The file that it comes from."""
+    body: Json
+    """The definition. After `named`, it has an absolute id and no read-only fields."""
+
+    @property
+    def id(self) -> str:
+        return str(self.body["id"])
+
+    @property
+    def kind(self) -> Kind:
+        if "containers" in self.body:
+            return "pod"
+        return "group" if self.body.keys() & CONTENTS else "app"
+
+    @property
+    def is_group(self) -> bool:
+        return self.kind == "group"
+
+    @property
+    def is_pod(self) -> bool:
+        return self.kind == "pod"
+
+    @property
+    def members(self) -> list[Definition]:
+        """The definition itself and all that it contains, parents first, each with an absolute id.
+
+        Groups among them have no contents, only an empty list `groups`: add apps and pods one by one.
+        """
+        return [Definition(self.source, body) for body in _members(self.body, self.kind, ROOT)]
+
+    @property
+    def apps(self) -> list[tuple[str, Json]]:
+        """The app itself, or all apps of the group, by their absolute ids."""
+        if self.is_group:
+            return apps_of(self.body)
+        return [] if self.is_pod else [(self.id, self.body)]
+
+    @property
+    def app_ids(self) -> tuple[str, ...]:
+        return tuple(id for id, _ in self.apps)
+
+
+def load(sources: Iterable[str]) -> list[Definition]:
+    """The definitions in these files, with absolute ids and without read-only fields. Raises UsageError."""
+    return [named(definition, None) for source in sources for definition in read(source)]
+
+
+def read(source: str) -> list[Definition]:
+    """Read definitions from a file or `-`, standard input. Raises UsageError with the place of an error."""
+    name = "standard input" if source == STDIN else source
+    try:
+        text = decoded(sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes())
+    except (OSError, UnicodeDecodeError) as error:
+        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
+        raise UsageError(f"cannot be read: {reason}", where=name) from None
+    bodies: list[Json] = []
+    for document in documents(text, name):
+        for body in _shown(document) or (document if isinstance(document, list) else [document]):
+            if not isinstance(body, dict):
+                raise UsageError(
+                    "contains something that is not a definition", where=name, fix="each must be an object"
+                )
+            bodies.append(_spec(body))
+    if not bodies:
+        raise UsageError("defines nothing", where=name)
+    return [Definition(name, body) for body in bodies]
+
+
+def of_command(cmd: str | None, image: str | None) -> Definition:
+    """An app without an id that runs a shell command, an image, or a command in an image."""
+    body: Json = {"cpus": 0.1, "mem": 64}
+    if cmd:
+        body["cmd"] = cmd
+    if image:
+        body["container"] = {"type": "DOCKER", "docker": {"image": image}}
+    return Definition("the command line", body)
+
+
+def named(definition: Definition, id: str | None) -> Definition:
+    """The definition with the absolute id `id`, or its own, and without read-only fields at any depth.
+
+    Raises UsageError without an id. Only a group may have the id `/`.
+    """
+    own = id if id is not None else definition.body.get("id")
+    if not isinstance(own, str) or not (own.strip("/") or (own == ROOT and definition.is_group)):
+        raise UsageError("the definition has no id", where=definition.source, fix="add one, or use --id")
+    return Definition(definition.source, {**_writable(definition.body, definition.kind), "id": "/" + own.strip("/")})
+
+
+def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
+    """The apps of a group and of all groups below it, by absolute id."""
+    from mesosctl.marathon_model import absolute  # only groups need it, and it takes a moment to load
+
+    base = absolute(str(group.get("id") or ""), base)
+    own = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
+    return own + [found for below in _objects(group.get("groups")) for found in apps_of(below, base)]
+
+
+def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
+    from mesosctl.marathon_model import absolute
+
+    id = absolute(str(body.get("id") or ""), base)
+    if kind != "group":
+        yield {**({"containers": []} if kind == "pod" else {}), **body, "id": id}
+        return
+    yield {**{name: value for name, value in body.items() if name not in CONTENTS}, "id": id, "groups": []}
+    for name, inner in CONTENTS.items():
+        for member in _objects(body.get(name)):
+            yield from _members(member, inner, id)
+
+
+def files_in(sources: Sequence[str]) -> Iterator[str]:
+    """The sources, with each folder replaced by the JSON and YAML files below it, except hidden ones."""
+    for source in sources:
+        folder = Path(source)
+        if not folder.is_dir():
+            yield source
+            continue
+        files = (path for path in sorted(folder.rglob("*")) if path.suffix in SUFFIXES and not path.is_dir())
+        visible = [path for path in files if not any(part.startswith(".") for part in path.relative_to(folder).parts)]
+        if not visible:
+            raise UsageError(f"contains no file that ends with {', '.join(SUFFIXES)}", where=source)
+        yield from map(str, visible)
+
+
+def _writable(body: Json, kind: Kind) -> Json:
+    """Without what Marathon adds when it shows a definition. To Marathon, a `version` means "roll back to it"."""
+    own = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
+    for name, inner in CONTENTS.items():
+        if kind == "group" and isinstance(own.get(name), list):
+            own[name] = [_writable(each, inner) if isinstance(each, dict) else each for each in own[name]]
+    return own
+
+
+def _spec(body: Json) -> Json:
+    """The definition in a pod's status. Anything else is returned as it is."""
+    spec = body.get("spec")
+    return spec if isinstance(spec, dict) and "containers" in spec else body
+
+
+def _shown(document: object) -> list[Json]:
+    """The definitions in a document that `app list`, `app show` or Marathon itself printed."""
+    if not isinstance(document, dict) or "id" in document:
+        return []
+    apps = _objects(document.get("apps")) or _objects([document.get("app")])
+    pods = [_spec(pod) for pod in _objects(document.get("pods")) or _objects([document.get("pod")])]
+    if not all("version" in each and "id" in each for each in (*apps, *pods)):
+        return []  # a group whose id is given with --id
+    return [*(_writable(app, "app") for app in apps), *(_writable(pod, "pod") for pod in pods)]
+
+
+def _objects(value: object) -> list[Json]:
+    return [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []

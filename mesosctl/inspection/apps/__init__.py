@@ -1,0 +1,1 @@
+"""What Marathon's apps and jobs are doing: their state, history and output."""

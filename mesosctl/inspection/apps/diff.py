@@ -1,0 +1,234 @@
+"""The changes that an update makes to an app or a pod, computed with Marathon's own model.
+
+Marathon fills in defaults and translates older forms (`docker.portMappings`, `uris` …), so it never shows an app as it
+was written. The model does the same with a definition. Marathons later than 1.5 have fields that the model does not
+know: these are compared as they are written.
+"""
+
+from __future__ import annotations
+
+import difflib
+import re
+from dataclasses import dataclass
+from typing import Any
+
+import msgspec
+import yaml
+
+from mesosctl.clients.errors import refused
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.specs import is_pod
+from mesosctl.definitions.added_fields import ADDED_FIELDS
+from mesosctl.inspection.apps.secrets import unavailable
+from mesosctl.marathon_model import (
+    App,
+    Group,
+    InvalidJson,
+    ModelError,
+    Pod,
+    Setup,
+    ValidationError,
+    Violation,
+    admit,
+    app_json,
+    keep_service_ports,
+    parse_app,
+    parse_pod,
+    pod_json,
+    put,
+    reservation_violation,
+    same_config,
+    update_app,
+    validate_group,
+    without_ignored,
+)
+from mesosctl.marathon_model import app as fields
+from mesosctl.marathon_model import app_parser as forms
+from mesosctl.mask import HIDDEN
+
+Json = dict[str, Any]
+
+BUNDLED = "mesosctl"
+"""The `buildref` of the Marathon that mesosctl ships."""
+_KNOWN = frozenset(
+    name
+    for module in (fields, forms)
+    for each in vars(module).values()
+    if isinstance(each, type) and issubclass(each, msgspec.Struct)
+    for name in each.__struct_fields__
+)
+"""All fields of the model, also those inside others."""
+_FREE = ("env", "labels", "options", "secrets")
+"""Fields whose content has names of the user's."""
+_SECRET_NAME = re.compile(r"passw|passphrase|secret|token|credential|(?<![a-z])(pass|pwd|(api)?key)(?![a-z])", re.I)
+_URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    """A field that an update would change."""
+
+    field: str
+    now: Any
+    wanted: Any
+
+
+def differences(definition: Json, app: Json, *, whole: bool = False) -> list[Difference]:
+    """The fields in which an app that Marathon shows differs from a definition.
+
+    Those that it omits count only with `whole`.
+    """
+    before, after = _update(app, definition, whole=whole)
+    names = dict.fromkeys((*after, *before))
+    return [
+        Difference(name, before.get(name), after.get(name)) for name in names if before.get(name) != after.get(name)
+    ]
+
+
+def diff(app: Json, definition: Json, *, whole: bool) -> list[str]:
+    """A unified diff, in YAML, of an app before and after an update; empty if nothing changes.
+
+    `whole`: fields that the definition omits get their defaults; otherwise they stay as they are.
+    """
+    return masked_diff(app["id"], *_update(app, definition, whole=whole))
+
+
+def masked_diff(id: str, before: Any, after: Any) -> list[str]:
+    """A unified diff of two definitions in YAML, without what looks like a secret."""
+    before, after = masked(before, before), masked(after, before)
+    lines = difflib.unified_diff(_lines(before), _lines(after), f"{id} as it is", "as it would be", lineterm="")
+    return list(lines)
+
+
+def masked(value: Any, before: Any, name: str = "") -> Any:
+    """A part of a definition without what looks like a secret, because diffs end up in the logs of CI jobs. A hidden
+    value says whether it differs from the one in `before`."""
+    if isinstance(value, dict):
+        earlier = before if isinstance(before, dict) else {}
+        return {key: masked(item, earlier.get(key), key) for key, item in value.items()}
+    if isinstance(value, list):
+        items = before if isinstance(before, list) else []
+        return [masked(item, items[number] if number < len(items) else None) for number, item in enumerate(value)]
+    if not isinstance(value, str):
+        return value
+    is_secret = name not in ("key", "secret") and _SECRET_NAME.search(name)  # these two are fields of Marathon
+    shown = HIDDEN if is_secret else _URL_PASSWORD.sub(rf"\1{HIDDEN}", value)
+    return f"{shown} (changed)" if shown != value and before not in (None, value) else shown
+
+
+def setup_of(marathon: MarathonClient) -> Setup | None:
+    """What decides which definitions a Marathon takes. Only the one that mesosctl ships has rules known here."""
+    info = marathon.settings()
+    if info.get("buildref") != BUNDLED:
+        return None
+    if "setup" in info:
+        return msgspec.convert(info["setup"], Setup)
+    config = info.get("marathon_config") or {}  # an earlier release tells less, so assume the best
+    return Setup("default", tuple(config.get("features") or ()), config.get("mesos_role") or "*", apache_mesos=True)
+
+
+def check(marathon: MarathonClient, app: Json, definition: Json, *, whole: bool) -> None:
+    """Raises MarathonError if the bundled Marathon would refuse this update. A new `app` has nothing but its id."""
+    setup = setup_of(marathon)
+    if setup is None:
+        return
+    shown, given = _own(app), _own(definition)
+    is_new, network = shown.keys() == {"id"}, setup.network_name
+    try:
+        old: App | Pod | None
+        if is_pod(app) or is_pod(definition):
+            given, old = given if whole else {**shown, **given}, parse_pod(shown) if is_pod(app) else None
+            new: App | Pod = admit("pod", given, lambda: parse_pod(given, network_name=network), setup, old)
+        else:
+            start = parse_app(shown)
+            old = None if is_new else start
+            new = admit("app", given, lambda: _updated(start, given, whole=whole, network=network), setup, old)
+        wrong = validate_group(put(Group(), new), put(Group(), old) if old else None)
+        if new.resident and not setup.reserves:
+            wrong.append(reservation_violation(new))
+        if new.secrets and setup.secrets and not (old and same_config(old, new)):
+            wrong += unavailable(marathon, new)
+        if "setup" not in marathon.settings() and _has_limits(new):
+            wrong.append(Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first"))
+        if wrong:
+            raise ValidationError(*wrong)
+    except (ValidationError, InvalidJson) as error:
+        raise refused(error.body(), marathon.url, given) from None
+
+
+def _has_limits(spec: App | Pod) -> bool:
+    return any(each.resourceLimits for each in (spec.containers if isinstance(spec, Pod) else (spec,)))
+
+
+def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
+    """The app before and after an update, as Marathon shows it."""
+    shown, given = _own(app), _own(definition)
+    role = {"role": given["role"]} if "role" in given and "role" in shown else {}  # only later Marathons store it
+    given = without_ignored("pod" if is_pod(shown) else "app", given) | role
+    kept = {} if whole else shown
+    if is_pod(shown):
+        return _pod_update(shown, {**kept, **given, "id": shown["id"]})
+    try:
+        old = parse_app(shown)
+        new = _updated(old, given, whole=whole)
+    except ModelError:  # a later Marathon may take it
+        return shown, {**kept, **given}
+    if same_config(old, new) and old.instances == new.instances:
+        new = old
+    before, after = app_json(old), app_json(new)
+    for name in dict.fromkeys((*shown, *given)):
+        if name not in _KNOWN:
+            pair = shown.get(name), given.get(name, kept.get(name))
+        elif name in given and before.get(name) == after.get(name) and _later(given, name) != _later(shown, name):
+            pair = shown.get(name), given[name]
+        else:
+            continue
+        for side, value in zip((before, after), pair, strict=True):
+            if value is not None:
+                side[name] = value
+    return before, after
+
+
+def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
+    """The same for a pod, which is always replaced as a whole."""
+    try:
+        old = parse_pod(shown)
+        network = next((each.name for each in old.networks if each.name), None)
+        new = parse_pod(given, network_name=network, old=old)
+    except ModelError:
+        return shown, given
+    later = {name for name in shown if name not in Pod.__struct_fields__}
+    before = pod_json(old) | {name: shown[name] for name in later}
+    return before, pod_json(new) | {name: given[name] for name in later if name in given}
+
+
+def _own(app: Json) -> Json:
+    """The definition, without what Marathon adds when it shows an app."""
+    return {name: value for name, value in app.items() if name not in ADDED_FIELDS or name == "id"}
+
+
+def _updated(old: App, definition: Json, *, whole: bool, network: str | None = None) -> App:
+    """The app after an update; Marathon keeps its service ports. `network` is the default network, if it has none."""
+    names = [each.name for each in old.networks if each.name]
+    new = update_app(old, definition, partial=not whole, network_name=names[0] if names else network)
+    return keep_service_ports(old, new)
+
+
+def _later(value: Any, name: str) -> Any:
+    """The value of a field that only later Marathons know; None if it is missing or empty."""
+    inside = value[name] if isinstance(value, dict) and name in value else None
+    return _unknown(inside) if name not in _FREE else None
+
+
+def _unknown(value: Any) -> Any:
+    if isinstance(value, list):
+        found = [_unknown(each) for each in value]
+        return found if any(found) else None
+    if not isinstance(value, dict):
+        return None
+    parts = {name: _later(value, name) if name in _KNOWN else part for name, part in value.items()}
+    return {name: part for name, part in parts.items() if part} or None
+
+
+def _lines(definition: Json) -> list[str]:
+    return yaml.safe_dump(definition, sort_keys=True, allow_unicode=True, width=1000).splitlines()

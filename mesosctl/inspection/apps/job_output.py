@@ -1,0 +1,94 @@
+"""Follows a run of a job to its end, and passes on the output of its tasks."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import Any
+
+from mesosctl.clients.errors import MarathonError, Unavailable
+from mesosctl.clients.jobs import JobClient
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.apps.logs import STREAMS
+from mesosctl.transport import TransportError
+
+Json = dict[str, Any]
+Write = Callable[[str, str], None]
+"""Gets the name of a stream, and a piece of it."""
+
+EVERY = 0.25
+OUTAGE_SECONDS = 120.0
+"""How long Marathon may be without a leader."""
+_QUIET_SECONDS = 3.0
+"""A run usually waits for a moment, which needs no mention."""
+_PIECE_BYTES = 2**20
+
+
+class RunOutput:
+    """`tell` gets remarks about the run. With `lines`, a task's output begins that many lines before its end."""
+
+    def __init__(
+        self, jobs: JobClient, id: str, write: Write, tell: Callable[[str], None], lines: int | None = None
+    ) -> None:
+        self._jobs = jobs
+        self._id = id
+        self._write = write
+        self._tell = tell
+        self._lines = lines
+        self._offsets: dict[tuple[str, str], int] = {}
+        self._done: set[str] = set()
+        self._told = ""
+
+    def follow(self, run_id: str) -> Json:
+        """Return the run once it has ended. Output that cannot be read is reported, and changes nothing else."""
+        began = answered = time.monotonic()
+        while True:
+            try:
+                run = self._jobs.run(self._id, run_id)
+                self._copy_tasks(run)
+                answered = time.monotonic()
+            except (TransportError, Unavailable) as error:
+                if time.monotonic() - answered > OUTAGE_SECONDS:
+                    what = f"lost contact with Marathon, so the result of run {run_id} is unknown: {error.what}"
+                    raise MesosctlError(what, fix=f"see `mesosctl job history {self._id}`") from None
+            else:
+                if run["completedAt"]:
+                    return run
+                if run["message"] and (run["tasks"] or answered - began > _QUIET_SECONDS):
+                    self._tell_once(run["message"])
+            time.sleep(EVERY)
+
+    def copy(self, task: str) -> None:
+        """Pass on what is new in a task's files. Raises MarathonError."""
+        for name in STREAMS:
+            while True:
+                offset = self._offsets.get((task, name))
+                if offset is None and self._lines is not None:
+                    part = self._jobs.log(self._id, task, name, tail=self._lines)
+                else:
+                    part = self._jobs.log(self._id, task, name, offset=offset or 0, length=_PIECE_BYTES)
+                if part["size"] < (offset or 0):  # the file was rotated
+                    self._offsets[task, name] = 0
+                    continue
+                self._offsets[task, name] = part["nextOffset"]
+                self._write(name, part["data"])
+                if not part["data"] or part["nextOffset"] >= part["size"]:
+                    break
+
+    def _copy_tasks(self, run: Json) -> None:
+        for task in run["tasks"]:
+            if task["id"] in self._done:
+                continue
+            has_ended = task is not run["tasks"][-1] or run["status"] not in ("STARTING", "ACTIVE")
+            try:
+                self.copy(task["id"])
+            except MarathonError as error:
+                if has_ended:
+                    self._tell_once(f"the output cannot be read: {error.what}")
+            if has_ended:
+                self._done.add(task["id"])
+
+    def _tell_once(self, text: str) -> None:
+        if text != self._told:
+            self._told = text
+            self._tell(text)

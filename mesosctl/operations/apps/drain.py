@@ -1,0 +1,237 @@
+"""Moves the apps and pods of an agent to other agents, so that its host can be stopped.
+
+Replacements start first: no new tasks are offered to the agent, each app gets as many more instances as it has there,
+and once these are ready, the old ones are killed and the app is scaled back. What cannot move is killed at the end,
+when the master drains the agent.
+"""
+
+from __future__ import annotations
+
+import json
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import partial
+from pathlib import Path
+
+from mesosctl.clients import workloads
+from mesosctl.clients.errors import Locked, Unavailable
+from mesosctl.clients.jobs import ActiveRun, runs_by_host
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.master import Agent, Master
+from mesosctl.clients.state import waiting
+from mesosctl.clients.workloads import Workload
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inspection.apps.wait import EVERY, DeploymentError
+from mesosctl.model import Cluster, Host
+from mesosctl.model.state import ClusterState
+from mesosctl.operations.apps import drain_plan
+from mesosctl.operations.apps.drain_plan import Move, Moves
+from mesosctl.private_files import state_folder, write_private
+from mesosctl.text import plural
+from mesosctl.transport import TransportError
+
+Workloads = Mapping[str, Workload]
+
+
+class Drain:
+    """The drain of one host. Each step can be repeated, so it continues after an interruption.
+
+    `marathon` is None in a cluster without one. `timeout` is in seconds, for each thing that it waits for.
+    """
+
+    def __init__(
+        self,
+        master: Master,
+        marathon: MarathonClient | None,
+        cluster: Cluster,
+        host: Host,
+        timeout: float,
+        *,
+        waits_for_room: bool = True,
+    ) -> None:
+        self._master = master
+        self._marathon = marathon
+        self._cluster = cluster
+        self._state = ClusterState(cluster.state_dir)
+        self._host = host
+        self._timeout = timeout
+        self._waits_for_room = waits_for_room
+        self._counts_file = self._state.drain(host.name)
+        self._again = f"run this again, or cancel the drain: mesosctl undrain {host.name}"
+
+    @property
+    def is_unfinished(self) -> bool:
+        return self._counts_file.exists()
+
+    def plan(self, successor: str = "") -> Moves:
+        """What a drain would do now, or once a host named `successor` has joined with the same settings."""
+        return self._plan(self._read(), successor)
+
+    def run(self, confirmed: Moves, tell: Callable[[str], None]) -> None:
+        """Return once the agent has no tasks. Kills nothing without a replacement but what `confirmed` lists.
+
+        Raises MesosctlError if it cannot continue. The apps then keep running.
+        """
+        self._refuse_concurrent(confirmed)
+        self._wait_for_deployments(confirmed.agent, tell)
+        self.deactivate()
+        tell(f"{self._host.name} no longer accepts new tasks")
+        # Tasks may have come and gone while the operator was reading the plan.
+        current = self._read()
+        plan = self._plan(current)
+        plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._again}")
+        if self._marathon:
+            with self._explaining_locks():
+                self._move(self._marathon, plan, current, tell)
+            self._wait_for_jobs(plan.agent, tell)
+        if plan.agent.state != "DRAINED":
+            self._finish(plan.agent)
+
+    def deactivate(self) -> None:
+        """Let the agent get no new tasks."""
+        if not (agent := self._master.agent(self._host)).deactivated:
+            self._master.deactivate(agent)
+
+    def undo(self) -> None:
+        """Let the agent get tasks again, and scale back what an interrupted drain has left with more instances."""
+        if self._marathon and self.is_unfinished:
+            with self._explaining_locks():
+                self._scale_back(self._marathon)
+        if (agent := self._master.find(self._host)) and agent.deactivated:
+            self._master.reactivate(agent)
+
+    def _read(self) -> Workloads:
+        return workloads.read(self._marathon) if self._marathon else {}
+
+    def _plan(self, current: Workloads, successor: str = "") -> Moves:
+        agent, agents = self._master.agent(self._host), self._master.agents()
+        if successor and not any(each.hostname == successor for each in agents):
+            agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
+        own = self._marathon.info().get("frameworkId") if self._marathon else None
+        others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
+        original = self._original_counts(current)
+        moves = drain_plan.moves(agent, agents, current, original, waits_for_room=self._waits_for_room)
+        return Moves(agent, moves, others, self._runs(agent))
+
+    def _runs(self, agent: Agent) -> tuple[ActiveRun, ...]:
+        return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()
+
+    def _refuse_concurrent(self, plan: Moves) -> None:
+        """A second drain would mistake an app's temporary instance count for the original one."""
+        apps = {move.app for move in plan.moves}
+        for other in self._cluster.hosts:
+            shared = _saved_counts(self._state.drain(other.name)).keys() & apps
+            if shared and other.name != self._host.name:
+                raise RefusedError(
+                    f"the drain of {other.name} has not finished moving {', '.join(sorted(shared))}",
+                    fix=f"wait for it, run it again, or cancel it: mesosctl undrain {other.name}. Then run this again",
+                )
+
+    def _wait_for_deployments(self, agent: Agent, tell: Callable[[str], None]) -> None:
+        """Scaling an app would cancel its deployment, and that may still need this agent."""
+
+        def deploying(current: Workloads) -> list[str]:
+            scaled_up = self._original_counts(current)
+            return [id for id, each in current.items() if each.actions and each.on(agent) and id not in scaled_up]
+
+        if ids := deploying(self._read()):
+            tell(f"waiting for the deployment of {', '.join(ids)}")
+            if self._until(lambda current: not deploying(current)) is None:
+                fix = f"let it finish or cancel it (mesosctl app show {ids[0]}), then {self._again}"
+                raise DeploymentError(f"{', '.join(ids)} is still being deployed after {self._timeout:g} s", fix=fix)
+
+    def _move(self, marathon: MarathonClient, plan: Moves, current: Workloads, tell: Callable[[str], None]) -> None:
+        moving = [move for move in plan.moves if move.replaced]
+        original = self._original_counts(current) | {move.app: move.instances for move in moving}
+        targets = {move.app: move.instances + len(move.replaced) for move in moving}
+        counts = {id: (instances, max(current[id].instances, targets.get(id, 0))) for id, instances in original.items()}
+        with state_folder(self._state):
+            self._refuse_concurrent(plan)  # two drains may have begun at the same moment
+            write_private(self._counts_file, json.dumps(counts))
+        for id, instances in targets.items():
+            if current[id].instances != instances:
+                workloads.scale(marathon, current[id], instances)
+        for move in moving:
+            self._replace(marathon, plan.agent, move)
+            tell(f"{move.app}: moved {plural(len(move.replaced), 'instance')}")
+        self._scale_back(marathon)
+
+    def _replace(self, marathon: MarathonClient, agent: Agent, move: Move) -> None:
+        """Wait for an app's replacements, then kill its old tasks."""
+        current = self._until(partial(_is_replaced, agent, move))
+        if current is None:
+            why = waiting(marathon.queue(), move.app) or "it is not healthy yet"
+            raise DeploymentError(
+                f"{move.app} has no replacement after {self._timeout:g} s: {why}",
+                fix=f"make room on other agents or repair the app, then {self._again}",
+            )
+        left = current[move.app].on(agent) if move.app in self._original_counts(current) else []
+        if old := [replica.id for replica in left if replica.id in move.replaced]:
+            workloads.retire(marathon, current[move.app], old)
+
+    def _scale_back(self, marathon: MarathonClient) -> None:
+        current = self._read()
+        for id, instances in self._original_counts(current).items():
+            workloads.scale(marathon, current[id], instances)
+        self._counts_file.unlink(missing_ok=True)
+
+    def _wait_for_jobs(self, agent: Agent, tell: Callable[[str], None]) -> None:
+        """The run of a job cannot move, so it gets time to end. It does not block the drain beyond the timeout."""
+        if runs := self._runs(agent):
+            tell(f"waiting up to {self._timeout:g} s for {', '.join(map(str, runs))}")
+            if self._until(lambda _: not self._runs(agent)) is None:
+                for run in self._runs(agent):
+                    tell(f"killing {run}, which has not finished")
+
+    def _finish(self, agent: Agent) -> None:
+        """Let the master kill what is left, and wait until all tasks have ended."""
+        self._master.drain(agent)
+        end = time.monotonic() + self._timeout
+        # After an election the new leader does not list the agent until it has registered again.
+        while (now := self._master.find(self._host)) is None or now.state != "DRAINED":
+            if time.monotonic() > end:
+                fix = f"`mesosctl logs mesos-agent --limit {self._host.name}` shows why; then run this again"
+                raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
+            time.sleep(EVERY)
+
+    def _original_counts(self, current: Workloads) -> dict[str, int]:
+        """The original instance counts of apps that a drain has scaled up, unless somebody has scaled them since."""
+        counts = _saved_counts(self._counts_file).items()
+        return {id: count for id, (count, most) in counts if id in current and count < current[id].instances <= most}
+
+    def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
+        """The apps and pods as soon as something holds for them, or None after the timeout."""
+        end = time.monotonic() + self._timeout
+        while True:
+            with suppress(TransportError, Unavailable):  # Marathon may be electing a leader
+                if holds(current := self._read()):
+                    return current
+            if time.monotonic() > end:
+                return None
+            time.sleep(EVERY)
+
+    @contextmanager
+    def _explaining_locks(self) -> Iterator[None]:
+        try:
+            yield
+        except Locked as error:
+            fix = f"wait for that deployment, then {self._again}"
+            raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
+
+
+def _saved_counts(path: Path) -> dict[str, tuple[int, int]]:
+    """For each app that a drain has scaled up: its original instance count, and the temporary one."""
+    try:
+        counts = json.loads(path.read_text(encoding="utf-8"))
+    except (OSError, ValueError):
+        return {}
+    # A file with only the original count is valid too. A drain at most doubles it.
+    return {id: (saved[0], saved[1]) if isinstance(saved, list) else (saved, 2 * saved) for id, saved in counts.items()}
+
+
+def _is_replaced(agent: Agent, move: Move, current: Workloads) -> bool:
+    """Tasks on the agent do not count: they may be unhealthy, and the reason for the drain."""
+    if (workload := current.get(move.app)) is None:
+        return True
+    return sum(replica.ready for replica in workload.outside(agent)) >= min(move.elsewhere, workload.instances)

@@ -1,0 +1,147 @@
+"""The plan of a drain: which instances of an agent can be replaced elsewhere first, and why the others cannot."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.clients.jobs import ActiveRun
+from mesosctl.clients.master import Agent
+from mesosctl.clients.workloads import Workload
+from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model import Constraint, allows
+
+RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
+ROUNDING = 0.0005
+"""Mesos counts resources to three decimal places."""
+
+
+@dataclass(frozen=True, slots=True)
+class Move:
+    """An app or a pod with instances on the agent."""
+
+    app: str
+    tasks: tuple[str, ...]
+    instances: int
+    """Its instance count before and after the drain."""
+    killed: int = 0
+    """How many of the tasks are killed before they have a replacement."""
+    reason: str = ""
+    """Why these have none."""
+    waits: str = ""
+    """What the drain will probably have to wait for."""
+    elsewhere: int = 0
+    """How many instances must be ready on other agents before tasks are killed."""
+    is_pinned: bool = False
+    """Whether its tasks could not be replaced first however much room there was, as with a local volume."""
+
+    @property
+    def replaced(self) -> tuple[str, ...]:
+        return self.tasks[self.killed :]
+
+
+@dataclass(frozen=True, slots=True)
+class Moves:
+    agent: Agent
+    moves: tuple[Move, ...]
+    others: tuple[str, ...]
+    """Names of other frameworks with tasks there. They decide themselves what happens after these are killed."""
+    runs: tuple[ActiveRun, ...] = ()
+    """The runs of jobs there. They cannot move, so the drain waits for them, and kills them after its timeout."""
+
+    @property
+    def killed(self) -> set[str]:
+        """The apps, pods and frameworks that lose tasks without a replacement."""
+        return {move.app for move in self.moves if move.killed} | set(self.others)
+
+    def check_against(self, confirmed: Moves, host: str, fix: str) -> None:
+        """Raise MesosctlError if this plan kills tasks that the one which the operator confirmed did not list."""
+        if more := sorted(self.killed - confirmed.killed):
+            what = f"the plan has changed: tasks of {', '.join(more)} would be killed too; nothing was killed"
+            raise MesosctlError(what, where=host, fix=fix)
+
+
+def moves(
+    agent: Agent,
+    agents: Sequence[Agent],
+    workloads: Mapping[str, Workload],
+    original: Mapping[str, int],
+    *,
+    waits_for_room: bool = True,
+    together_with: Sequence[Agent] = (),
+) -> tuple[Move, ...]:
+    """What happens to the apps and pods of an agent, and of those that are drained `together_with` it.
+
+    `original` has the instance counts from before an interrupted drain, for those that it has scaled up. Unless the
+    drain `waits_for_room`, tasks for which no other agent has room are killed.
+    """
+    leaving = {each.id: each for each in (agent, *together_with)}
+    candidates = [each for each in agents if each.id not in leaving and each.connected and not each.deactivated]
+    free = {each.id: dict(each.free) for each in candidates}
+    planned = []
+    for workload in workloads.values():
+        if not (here := [replica for each in leaving.values() for replica in workload.on(each)]):
+            continue
+        instances = original.get(workload.id, workload.instances)
+        outside = sum(not replica.ending for replica in workload.replicas) - len(here)
+        needed = max(0, min(len(here), instances - outside))
+        placed = [each for replica in workload.replicas if not replica.ending for each in agents if replica.is_on(each)]
+        count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
+        if workload.actions and workload.id not in original:
+            waits = "its deployment has to finish first"
+        tasks = tuple(replica.id for replica in here)
+        elsewhere = min(instances, outside + count)
+        planned.append(
+            Move(workload.id, tasks, instances, needed - count, reason, waits, elsewhere, bool(workload.pinned))
+        )
+    return tuple(planned)
+
+
+def _place(
+    workload: Workload,
+    needed: int,
+    candidates: Sequence[Agent],
+    placed: list[Agent],
+    free: Mapping[str, dict[str, float]],
+    waits_for_room: bool,
+) -> tuple[int, str, str]:
+    """Place replacements as Marathon would: how many may start, why no more, and which resources they lack.
+
+    `placed` has the agent of each instance; those on the drained agent count, because they still run. The replacements
+    are added to it, and their resources are taken from `free`.
+    """
+    if needed and (workload.pinned or not candidates):
+        return 0, workload.pinned or "no other agent is available", ""
+    waits = ""
+    for count in range(needed):
+        allowed, rules = candidates, []
+        for constraint in workload.constraints:
+            values = [each.value_of(constraint.fieldName) for each in placed]
+            left = [each for each in allowed if _allows(constraint, each, values)]
+            if len(left) < len(allowed):
+                rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
+            allowed = left
+        if not allowed:
+            return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
+        chosen = min(allowed, key=lambda each: len(_lacking(workload, free[each.id])))
+        if lacking := _lacking(workload, free[chosen.id]):
+            waits = waits or f"no other agent has enough free {' and '.join(lacking)}"
+            if not waits_for_room:
+                return count, waits, ""
+        else:
+            for name, amount in workload.needs.items():
+                free[chosen.id][name] = free[chosen.id].get(name, 0) - amount
+        placed.append(chosen)
+    return needed, "", waits
+
+
+def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
+    try:
+        return allows(constraint, agent.value_of(constraint.fieldName), values)
+    except (re.error, ValueError):
+        return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
+
+
+def _lacking(workload: Workload, free: Mapping[str, float]) -> list[str]:
+    return [RESOURCE_WORDS[name] for name, amount in workload.needs.items() if amount > free.get(name, 0) + ROUNDING]
