@@ -13,11 +13,12 @@ from pathlib import Path
 
 import click
 
-from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import dry_run_option, would
+from mesosctl.cli.connection import announce, connection_options
 from mesosctl.cli.layout import say
 from mesosctl.clients.api_call import api_call
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.text import printable
 
 
@@ -38,7 +39,7 @@ def api(
     to: str | None,
     verbose: bool,
     dry_run: bool,
-    site: Site,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Send a request to the leading master or Marathon, with the cluster's CA and login, and print the response.
 
@@ -54,17 +55,17 @@ def api(
     """
     call = api_call(path, method, None if data is None else _body(data), headers)
     to = to or call.server
-    if to == "master" and call.reaches_agent and site.master_forwards_password():
+    if to == "master" and call.reaches_agent and connection.master_forwards_password():
         raise RefusedError(
             "this master has no --logins, so it would pass your password on to the agent",
             fix="mesosctl bootstrap gives the masters of a secured cluster their logins",
         )
-    with closing(site.marathon.responding() if to == "marathon" else site.mesos.leader()) as server:
+    with closing(connection.marathon.responding() if to == "marathon" else connection.mesos.leader()) as server:
         if dry_run:
             would(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK
         if call.changes:
-            site.announce()
+            announce(connection)
         answer = server.open(call.method, call.target, call.body, call.headers, None)
         if verbose:
             lines = (f"{name}: {value}" for name, value in answer.getheaders())

@@ -9,8 +9,8 @@ from typing import Any, TypeVar
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app_connection import connection_options
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
+from mesosctl.cli.connection import connection_options
 from mesosctl.cli.holdings import deletion_lines, holdings_document, task_lines
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode

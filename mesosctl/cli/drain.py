@@ -5,10 +5,11 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, dry_run_option, yes_option
+from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.departure import host_options, note_moves, show_moves, timeout_option
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
 
 
@@ -20,7 +21,9 @@ from mesosctl.operations.drain import DrainAgent, DrainPlan, UndrainAgent, agent
 @timeout_option
 @host_options
 @connection_options
-def drain(host: str, dry_run: bool, yes: bool, timeout: float, options: RunOptions, site: Site) -> ExitCode:
+def drain(
+    host: str, dry_run: bool, yes: bool, timeout: float, options: RunOptions, connection: ClusterConnection
+) -> ExitCode:
     """Move all tasks of an agent to other agents, for instance to reboot its HOST.
 
     Replacements start first, so apps and pods keep their number of instances. Runs of jobs get --timeout to finish.
@@ -34,7 +37,7 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, options: RunOptio
         if plan.pending:
             show_moves(plan.moves)
 
-    session = site.session(options, needs_ssh=False)
+    session = host_session(connection, options, needs_ssh=False)
     operation = DrainAgent(agent_named(session.cluster, host), timeout)
     outcome.note(cluster=session.cluster.name, host=host)
     if not session.perform(operation, yes=yes, dry_run=dry_run, show=show).plan.pending:
@@ -52,9 +55,9 @@ def drain(host: str, dry_run: bool, yes: bool, timeout: float, options: RunOptio
 @dry_run_option
 @host_options
 @connection_options
-def undrain(host: str, dry_run: bool, options: RunOptions, site: Site) -> ExitCode:
+def undrain(host: str, dry_run: bool, options: RunOptions, connection: ClusterConnection) -> ExitCode:
     """Let the agent of HOST run tasks again, also after a drain that was interrupted."""
-    session = site.session(options, needs_ssh=False)
+    session = host_session(connection, options, needs_ssh=False)
     operation = UndrainAgent(agent_named(session.cluster, host))
     outcome.note(cluster=session.cluster.name, host=host)
     done = session.perform(

@@ -7,12 +7,13 @@ from dataclasses import asdict
 
 import click
 
-from mesosctl.cli.app.show import age
-from mesosctl.cli.app_connection import Site, complete_id, connection_options
 from mesosctl.cli.common import output_option, print_document, table
+from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.layout import say
+from mesosctl.cli.output.times import age
 from mesosctl.clients.marathon import absolute
 from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.overview import (
     RESOURCES,
     AgentOverview,
@@ -38,13 +39,13 @@ UNKNOWN = "?"
 )
 @output_option
 @connection_options
-def nodes(sort: str, output: str, site: Site) -> None:
+def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
     """List the agents with their state, their number of tasks, and allocated and real use.
 
     CPUS, MEM and DISK show what is allocated to tasks, out of what the agent offers. USED is the real use of the whole
     host, or ? if its agent does not answer.
     """
-    listed = ordered(Overview(site.mesos, site.cluster).nodes(), sort)
+    listed = ordered(Overview(connection.mesos, connection.cluster).nodes(), sort)
     if output != "text":
         print_document({"nodes": [asdict(each) for each in listed]}, output)
     elif listed:
@@ -75,20 +76,20 @@ def tasks(
     framework: str | None,
     sort: str,
     output: str,
-    site: Site,
+    connection: ClusterConnection,
 ) -> None:
     """List the tasks of all frameworks, or those of some apps, pods or groups.
 
     CPUS, MEM and DISK show real use and allocation. Use is ? if it was not measured.
     DISK is left out if no task has any.
     """
-    overview = Overview(site.mesos, site.cluster)
+    overview = Overview(connection.mesos, connection.cluster)
     if unknown := [name for name in hosts if name not in overview.hosts()]:
         choices = host_list(sorted(overview.hosts()), 200)
         raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)
     instances = None
     try:
-        instances = marathon_instances(site.marathon) if site.has_marathon else None
+        instances = marathon_instances(connection.marathon) if connection.has_marathon else None
     except MesosctlError as error:
         say(f"mesosctl: Marathon's own health checks are left out: {str(error).splitlines()[0]}", err=True)
     names = [absolute(id) for id in (*ids, *apps)]

@@ -8,10 +8,11 @@ from typing import Any
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
+from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.departure import runs_document, timeout_option, unmoved_lines
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
 from mesosctl.operations.patch.operation import Patch, PatchPlan
@@ -52,9 +53,15 @@ def reboot(timeout: float, **options: Any) -> ExitCode:
 
 
 def _perform(
-    operation: Patch, *, dry_run: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions, site: Site
+    operation: Patch,
+    *,
+    dry_run: bool,
+    yes: bool,
+    accepted: tuple[str, ...],
+    options: RunOptions,
+    connection: ClusterConnection,
 ) -> ExitCode:
-    session = site.session(options)
+    session = host_session(connection, options)
     session.expect_question(answered=yes or dry_run)
     name = session.cluster.name
     outcome.note(cluster=name, hosts=[], rebooted=[])

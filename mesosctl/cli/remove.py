@@ -5,10 +5,11 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app_connection import Site
 from mesosctl.cli.common import RunOptions
+from mesosctl.cli.connection import host_session
 from mesosctl.cli.departure import departure_options, finish_departure, show_departed, show_departure
 from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Role
 from mesosctl.operations.remove import Remove, has_left_inventory, host_named
 from mesosctl.operations.replace import Replace, Succession
@@ -19,7 +20,7 @@ from mesosctl.operations.replace import Replace, Succession
 @click.argument("host")
 @departure_options("HOST")
 def remove(
-    host: str, force: bool, dry_run: bool, yes: bool, timeout: float, options: RunOptions, site: Site
+    host: str, force: bool, dry_run: bool, yes: bool, timeout: float, options: RunOptions, connection: ClusterConnection
 ) -> ExitCode:
     """Take HOST out of the cluster permanently.
 
@@ -27,7 +28,7 @@ def remove(
     that mesosctl installed is removed, with all data and logs. Finally the host is deleted from the inventory. Lists
     all this and asks first. If it is interrupted, run it again.
     """
-    session = site.session(options)
+    session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
     operation = Remove(host_named(session.cluster, host), force, timeout)
@@ -45,7 +46,14 @@ def remove(
 @click.argument("new", metavar="NEW=ADDRESS")
 @departure_options("OLD")
 def replace(
-    old: str, new: str, force: bool, dry_run: bool, yes: bool, timeout: float, options: RunOptions, site: Site
+    old: str,
+    new: str,
+    force: bool,
+    dry_run: bool,
+    yes: bool,
+    timeout: float,
+    options: RunOptions,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Replace the host OLD with a new host, NEW, which gets the same roles and settings.
 
@@ -66,7 +74,7 @@ def replace(
             click.echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
         show_departure(plan.departure, session)
 
-    session = site.session(options)
+    session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
     operation = Replace(session.cluster, old, new, force=force, timeout=timeout)

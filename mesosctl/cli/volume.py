@@ -7,12 +7,13 @@ import time
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app_connection import Site, connection_options
 from mesosctl.cli.common import RunOptions, dry_run_option, limit_option, run_options_without, table, yes_option
+from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.holdings import deleted, described, holdings_document, span, used, volume_document, volume_line
 from mesosctl.clients.marathon import absolute
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import ExitCode, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
 from mesosctl.text import plural
 
@@ -32,10 +33,10 @@ def volume() -> None:
 @click.argument("app", required=False)
 @limit_option
 @connection_options
-def list_(app: str | None, limit: tuple[str, ...], site: Site) -> ExitCode:
+def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection) -> ExitCode:
     """List the live and trashed volumes of all apps and pods, or of APP."""
-    session = site.session(RunOptions(limit=limit), needs_ssh=False)
-    holdings = site.trash().holdings(session.limit.hosts, measure=True)
+    session = host_session(connection, RunOptions(limit=limit), needs_ssh=False)
+    holdings = connection.trash().holdings(session.limit.hosts, measure=True)
     if app:
         holdings = [agent.of(absolute(app).__eq__) for agent in holdings]
     outcome.note(cluster=session.cluster.name, **holdings_document(holdings))
@@ -69,7 +70,14 @@ def _row(volume: StoredVolume) -> tuple[str, ...]:
 @host_options
 @connection_options
 def restore(
-    name: str, to: str, replace: bool, next_volume: bool, dry_run: bool, yes: bool, options: RunOptions, site: Site
+    name: str,
+    to: str,
+    replace: bool,
+    next_volume: bool,
+    dry_run: bool,
+    yes: bool,
+    options: RunOptions,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Put the data of a destroyed volume back into an app's volume.
 
@@ -90,7 +98,7 @@ def restore(
         for entry in plan.unclaimed:
             click.echo(f"  {described(entry)} will no longer wait for it, and will stay in the trash")
 
-    session = site.session(options, needs_ssh=False)
+    session = host_session(connection, options, needs_ssh=False)
     outcome.note(cluster=session.cluster.name)
     operation = RestoreVolume(name=name, to=to, replace=replace, next_volume=next_volume)
     plan = session.perform(operation, yes=yes, dry_run=dry_run, show=show).plan
@@ -113,7 +121,12 @@ def restore(
 @host_options
 @connection_options
 def purge(
-    names: tuple[str, ...], everything: bool, dry_run: bool, yes: bool, options: RunOptions, site: Site
+    names: tuple[str, ...],
+    everything: bool,
+    dry_run: bool,
+    yes: bool,
+    options: RunOptions,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Permanently delete volumes in the trash: by their ID in `mesosctl volume list`, or all those of an APP.
 
@@ -127,7 +140,7 @@ def purge(
 
     if bool(names) == everything:
         raise UsageError("specify either the volumes to purge, or --all", fix="mesosctl volume list shows the trash")
-    session = site.session(options, needs_ssh=False)
+    session = host_session(connection, options, needs_ssh=False)
     outcome.note(cluster=session.cluster.name)
     plan = session.perform(PurgeVolumes(names), yes=yes, dry_run=dry_run, show=show).plan
     if dry_run and plan.pending:

@@ -56,7 +56,7 @@ class ClusterApis:
     def marathon(self) -> MarathonClient:
         from mesosctl.clients.marathon import MarathonClient
 
-        urls = [self._url] if self._url else []
+        urls = [url.strip() for url in self._url.split(",") if url.strip()] if self._url else []
         if self.cluster and not urls:
             from mesosctl.clients import endpoints
 

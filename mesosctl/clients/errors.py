@@ -23,6 +23,14 @@ class NotFound(MarathonError):
     """There is no such app, version or deployment."""
 
 
+class InvalidDefinition(MarathonError):
+    """Marathon does not accept a definition."""
+
+
+class Forbidden(MarathonError):
+    """The login is known, but may not do this."""
+
+
 class Unavailable(MarathonError):
     """No Marathon leads at the moment. A new leader is elected soon."""
 
@@ -35,7 +43,7 @@ class Locked(RefusedError):
     """A deployment of the same app is in progress."""
 
 
-def failure(answer: HttpAnswer, where: str, sent: object = None) -> MesosctlError:
+def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: bool = False) -> MesosctlError:
     """The error for an answer whose status is 400 or more. `sent` is the request's JSON."""
     try:
         body = answer.json
@@ -51,10 +59,13 @@ def failure(answer: HttpAnswer, where: str, sent: object = None) -> MesosctlErro
         return Exists(message, where=where)
     if answer.status in (400, 422):
         return refused({**body, "message": message}, where, sent)
+    if answer.status == 401 and has_login:
+        fix = "check the name and the password (--user, $MESOSCTL_PASSWORD); an admin can set a new one"
+        return MarathonError("refused the login: the name or the password is wrong", where=where, fix=fix)
     if answer.status == 401:
         return MarathonError("requires a login", where=where, fix="use --user NAME or --user NAME:env:VARIABLE")
     if answer.status == 403:
-        return MarathonError(message, where=where, fix="ask an admin, or use another login with --user")
+        return Forbidden(message, where=where, fix="ask an admin, or use another login with --user")
     if answer.status == 404:
         return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
     if answer.status in AGAIN:
@@ -64,12 +75,12 @@ def failure(answer: HttpAnswer, where: str, sent: object = None) -> MesosctlErro
     return MarathonError(f"{message} (status {answer.status})", where=where)
 
 
-def refused(body: dict[str, Any], where: str, sent: object = None) -> MarathonError:
+def refused(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
     """The error for a definition that is not valid, from Marathon's JSON about it."""
     message, details = str(body["message"]), _details(body, sent)
     if details and message in _VAGUE:
         message = "the definition is not valid"
-    return MarathonError("\n".join([f"{message}:", *details]) if details else message, where=where)
+    return InvalidDefinition("\n".join([f"{message}:", *details]) if details else message, where=where)
 
 
 def _locked(deployments: Iterable[Any], where: str) -> Locked:

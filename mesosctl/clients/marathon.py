@@ -282,7 +282,7 @@ class MarathonClient:
                 if method != "GET" and error.cause == "connection-lost":
                     break
                 continue
-            problem = failure(answer, server.url, body) if answer.status >= 400 else None
+            problem = failure(answer, server.url, body, has_login=server.has_login) if answer.status >= 400 else None
             if isinstance(problem, Unavailable):
                 failed = problem
                 continue

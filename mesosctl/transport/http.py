@@ -93,6 +93,7 @@ class HttpServer:
         if "@" in parts.netloc:
             raise UsageError("a login in the address would be visible to other users", fix="pass the login with --user")
         self._host, self._port, self._prefix = parts.hostname, port or PORTS[parts.scheme], parts.path
+        self.has_login = login is not None
         self._authorization = {"Authorization": login.header} if login else {}
         self._tls = _context(ca_file, authorities) if parts.scheme == "https" else None
         self._dial = dial or _direct

@@ -21,7 +21,7 @@ from typing import Any
 import yaml
 
 from mesosctl import lab
-from mesosctl.cli.app_connection import Site
+from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
 from mesosctl.lab import ImageKind, Lab
 from tests.chaos.steps import until
@@ -122,7 +122,7 @@ class Watch:
     def _follow(self) -> None:
         while not self._end.wait(0.5):
             try:
-                site = Site(inventory=str(self.cluster.inventory))
+                site = connect(inventory=str(self.cluster.inventory))
                 tasks = site.marathon.app(str(APP["id"]))["tasks"]
             except (MesosctlError, OSError, yaml.YAMLError):
                 continue  # no leader for a moment, or a file that is being written
@@ -164,7 +164,7 @@ def run(made: Lab, folder: Path, revision: str | None, only: Sequence[str]) -> i
     installer = released(cluster, revision, folder) if revision else cluster
     installer.mesosctl("bootstrap", "--yes")
     installer.mesosctl("start-cluster")
-    Site(inventory=str(cluster.inventory)).marathon.create(APP)
+    connect(inventory=str(cluster.inventory)).marathon.create(APP)
     traffic = Traffic({}, {host.name: host.address for host in made.hosts}, str(APP["id"]))
     watch = Watch(cluster, traffic)
     failures = 0

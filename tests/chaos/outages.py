@@ -16,7 +16,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from mesosctl.cli.app_connection import Site
+from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.wait import look
 from mesosctl.lab import Lab
@@ -139,7 +139,7 @@ def run(made: Lab, outages: Sequence[Outage]) -> bool:
 
 def _one(cluster: Cluster, outage: Outage) -> tuple[bool, dict[str, Any]]:
     """Whether the app ran during the fault, and what `doctor` said then. Afterwards both must be in order again."""
-    marathon, app = Site(inventory=str(cluster.inventory)).marathon, WITH_VOLUME if outage.volume else APP
+    marathon, app = connect(inventory=str(cluster.inventory)).marathon, WITH_VOLUME if outage.volume else APP
 
     def runs() -> bool:
         with suppress(MesosctlError, KeyError):

@@ -246,7 +246,7 @@ def test_errors_name_their_fields(cli: Cli) -> None:
     assert "  /cpus: " in told
     assert "  /instances: " in told
     assert "defines nothing" in cli("run", "-", code=ExitCode.USAGE)
-    assert "requires a login" in cli("list", code=ExitCode.FAILED, SECRET="another")
+    assert "the name or the password is wrong" in cli("list", code=ExitCode.FAILED, SECRET="another")
     assert "env:SECRET is empty" in cli("list", code=ExitCode.USAGE, SECRET="")
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from click.shell_completion import BashComplete
 
-from mesosctl.cli import app_connection, root
+from mesosctl.cli import connection, root
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.settings.secrets import secret
 from tests.unit.app_server import serving
@@ -28,7 +28,7 @@ APPS = {"apps": [{"id": "/web", "instances": 0}, {"id": "/shop/web"}, {"id": "/s
 )
 def test_ids_are_completed(words: str, found: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     *before, incomplete = words.split()
-    monkeypatch.setattr(app_connection, "COMPLETION_SECONDS", 60.0)
+    monkeypatch.setattr(connection, "COMPLETION_SECONDS", 60.0)
     with serving(lambda *_: (200, APPS)) as asked:
         monkeypatch.setenv("MESOSCTL_MARATHON", asked.url)
         shell = BashComplete(root, {}, "mesosctl", "_MESOSCTL_COMPLETE")
@@ -36,7 +36,7 @@ def test_ids_are_completed(words: str, found: list[str], monkeypatch: pytest.Mon
 
 
 def test_completion_does_not_wait_for_marathon(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(app_connection, "COMPLETION_SECONDS", 0.1)
+    monkeypatch.setattr(connection, "COMPLETION_SECONDS", 0.1)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         monkeypatch.setenv("MESOSCTL_MARATHON", f"http://127.0.0.1:{silent.getsockname()[1]}")
         assert BashComplete(root, {}, "mesosctl", "_MESOSCTL_COMPLETE").get_completions(["app", "show"], "/") == []

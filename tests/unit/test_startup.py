@@ -22,7 +22,8 @@ LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", 
 APP_LIST_MODULES = {
     *("app_diagnosis", "errors", "frozen", "text", "inventory", "inventory.find", "transport", "transport.http"),
     *("clients", "clients.apis", "clients.marathon", "clients.errors", "clients.state"),
-    *("cli", "cli.app", "cli.app_connection", "cli.app.show", "cli.common", "cli.layout"),
+    *("cli", "cli.app", "cli.app_connection", "cli.app.show", "cli.common", "cli.layout", "cli.connection"),
+    *("inspection", "inspection.apps", "inspection.apps.connection"),
     *("definitions", "definitions.added_fields"),
 }
 HEAVY_LIBRARIES = {"asyncio", "concurrent", "cryptography", "jinja2", "msgspec", "paramiko", "subprocess", "yaml"}
@@ -88,7 +89,13 @@ def test_app_list_adds_only_what_reads_an_inventory(tmp_path: Path, closed_port:
     file.write_text(f"name: one\nhosts: {{h1: {host}}}\nmarathon: {{port: {closed_port}}}\n")
     imported = imported_by_app_list("-i", str(file))
     own = {name for name in imported if name.startswith("mesosctl.")}
-    assert {name.split(".")[1] for name in own} <= PACKAGES | {"app_diagnosis", "clients", "definitions", "transport"}
+    assert {name.split(".")[1] for name in own} <= PACKAGES | {
+        "app_diagnosis",
+        "clients",
+        "definitions",
+        "transport",
+        "inspection",
+    }
     assert {name for name in own if name.startswith("mesosctl.tasks")} <= OF_TASKS
     assert {name.partition(".")[0] for name in imported} & HEAVY_LIBRARIES == {"yaml"}
 

@@ -1,0 +1,153 @@
+"""The options that select a Marathon and a login, which `app`, `job`, `secret`, `nodes`, `tasks` and `api` share."""
+
+from __future__ import annotations
+
+import functools
+import sys
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import replace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import click
+
+from mesosctl.cli.common import about, agree, name_cluster
+from mesosctl.errors import UsageError
+from mesosctl.inspection.apps.connection import PASSWORD_VARIABLE, ClusterConnection, LocalCluster, MarathonSelection
+
+if TYPE_CHECKING:
+    from click.shell_completion import CompletionItem
+
+    from mesosctl.cli.common import RunOptions
+    from mesosctl.cli.session import Session
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+COMPLETION_SECONDS = 2.0
+
+
+def connect(
+    url: str | None = None,
+    inventory: str | None = None,
+    user: str | None = None,
+    ca_file: Path | None = None,
+    via_ssh: bool = False,
+) -> ClusterConnection:
+    """A connection that prompts for passwords, and knows the cluster of `mesosctl dev`."""
+    selection = MarathonSelection(url=url, inventory=inventory, user=user, ca_file=ca_file, via_ssh=via_ssh)
+    return ClusterConnection(selection, ask_password=_ask_password, find_dev=_find_dev)
+
+
+def announce(connection: ClusterConnection) -> None:
+    """Say which cluster the command is about to change."""
+    name_cluster(connection.name, connection.source)
+
+
+def confirm_change(connection: ClusterConnection, question: str, yes: bool) -> None:
+    """Ask for confirmation of a change to this cluster. Raises UsageError, RefusedError."""
+    agree(about(connection.name, question), yes)
+
+
+def host_session(connection: ClusterConnection, options: RunOptions, *, needs_ssh: bool = True) -> Session:
+    """The session of an operation on hosts that reaches the cluster's APIs this way. Raises UsageError."""
+    from mesosctl.cli.session import Session
+
+    session = Session(connection.require_inventory().path if needs_ssh else connection.cluster_without_ssh(), options)
+    session.context = replace(session.context, open_apis=connection.apis_factory())
+    return session
+
+
+def _find_dev() -> LocalCluster | None:
+    from mesosctl import dev
+
+    cluster = dev.running()
+    return LocalCluster(url=cluster.urls["marathon"], has_docker=bool(cluster.docker)) if cluster else None
+
+
+def _ask_password(name: str, server: str) -> str:
+    from mesosctl.cli.session import ask_secret
+
+    if not sys.stdin.isatty():
+        raise UsageError(
+            f"cannot prompt for the password of {name}: standard input is not a terminal",
+            fix=f"set {PASSWORD_VARIABLE}, or pass --user {name}:env:VARIABLE",
+        )
+    return ask_secret(f"password of {name} at {server}").reveal()
+
+
+def connection_options(function: Function) -> Function:
+    """Adds --marathon, -i/--inventory, --user, --ca-file and --via-ssh; the command gets them as one `connection`."""
+
+    @functools.wraps(function)
+    def inject(*args: Any, **kwargs: Any) -> Any:
+        connection = connect(**{name: kwargs.pop(name) for name in ("url", "inventory", "user", "ca_file", "via_ssh")})
+        click.get_current_context().call_on_close(connection.close)
+        return function(*args, connection=connection, **kwargs)
+
+    decorated: Any = inject
+    for option in reversed(_OPTIONS):
+        decorated = option(decorated)
+    return decorated  # type: ignore[no-any-return]
+
+
+_OPTIONS: tuple[Callable[[Any], Any], ...] = (
+    click.option(
+        "-m",
+        "--marathon",
+        "url",
+        metavar="URL",
+        help="Marathon's address, or several separated by commas. Default: $MESOSCTL_MARATHON, or the inventory's "
+        "hosts with the role marathon.",
+    ),
+    click.option(
+        "-i",
+        "--inventory",
+        metavar="FILE",
+        type=click.Path(),
+        help="Inventory file. Default: $MESOSCTL_INVENTORY or ./inventory.yaml.",
+    ),
+    click.option(
+        "-u",
+        "--user",
+        metavar="NAME[:SECRET]",
+        envvar="MESOSCTL_USER",
+        help="Log in to Marathon. The password is env:NAME or file:PATH; without it, $MESOSCTL_PASSWORD or a prompt. "
+        "Default: $MESOSCTL_USER.",
+    ),
+    click.option(
+        "--ca-file",
+        metavar="FILE",
+        type=click.Path(exists=True, dir_okay=False, path_type=Path),
+        envvar="MESOSCTL_CA_FILE",
+        help="Trusted CA certificates, in PEM format. Default: $MESOSCTL_CA_FILE, or the system's.",
+    ),
+    click.option(
+        "--via-ssh",
+        is_flag=True,
+        help="Connect to Marathon and the agents over SSH, if their ports cannot be reached from here.",
+    ),
+)
+
+
+def complete_id(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[CompletionItem]:
+    """Completes the id of an app or a pod. Returns nothing if Marathon does not respond quickly."""
+    import threading
+
+    from click.shell_completion import CompletionItem
+
+    items: list[CompletionItem] = []
+
+    def ask() -> None:
+        given = ctx.params
+        with suppress(Exception):  # whatever is wrong, the command itself will say it
+            ids = connect(given.get("url"), given.get("inventory"), given.get("user"), given.get("ca_file")).ids()
+            typed = ids if incomplete.startswith("/") else [id.removeprefix("/") for id in ids]
+            items.extend(CompletionItem(id) for id in typed if id.startswith(incomplete))
+
+    thread = threading.Thread(target=ask, daemon=True)
+    thread.start()
+    thread.join(COMPLETION_SECONDS)
+    return list(items)
+
+
+id_argument = click.argument("id", shell_complete=complete_id)
