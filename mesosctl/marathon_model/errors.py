@@ -14,6 +14,16 @@ class Violation(msgspec.Struct, frozen=True, order=True):
     path: str
     """The place, such as `/container/docker/image` or `/healthChecks(0)/path`; `/` for the whole."""
     message: str
+    code: str = ""
+    """A `Code` of the verdict, if the error that carries the violation does not imply it."""
+    fix: str = ""
+    """What to do, if the message does not say so."""
+    id: str = ""
+    """The app, pod or group, where a check looks at several."""
+
+    @property
+    def text(self) -> str:
+        return f"{self.message}; {self.fix}" if self.fix else self.message
 
 
 class ModelError(Exception):
@@ -24,7 +34,7 @@ class ValidationError(ModelError):
     """A definition can be read, but breaks rules (422)."""
 
     def __init__(self, *violations: Violation) -> None:
-        super().__init__("; ".join(f"{violation.path}: {violation.message}" for violation in violations))
+        super().__init__("; ".join(f"{violation.path}: {violation.text}" for violation in violations))
         self.violations = violations
 
     def body(self) -> dict[str, object]:
@@ -36,7 +46,7 @@ class InvalidJson(ModelError):
     """JSON does not have the form of a definition: a wrong type, or a missing field (400)."""
 
     def __init__(self, *details: Violation) -> None:
-        super().__init__("; ".join(f"{detail.path}: {detail.message}" for detail in details))
+        super().__init__("; ".join(f"{detail.path}: {detail.text}" for detail in details))
         self.details = details
 
     def body(self) -> dict[str, object]:
@@ -47,5 +57,5 @@ class InvalidJson(ModelError):
 def _details(violations: tuple[Violation, ...]) -> list[dict[str, object]]:
     messages: dict[str, list[str]] = {}
     for violation in violations:
-        messages.setdefault(violation.path, []).append(violation.message)
+        messages.setdefault(violation.path, []).append(violation.text)
     return [{"path": path, "errors": errors} for path, errors in messages.items()]
