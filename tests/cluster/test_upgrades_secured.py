@@ -17,11 +17,12 @@ from mesosctl.lab import ImageKind
 from tests.cluster import intruder
 from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import initialize, released
-from tests.cluster.test_upgrades import LAST_RELEASE
 from tests.cluster.workload import VOLUMES, Workload
 
 pytestmark = pytest.mark.slow
 
+RELEASE = "af0853b"
+"""0.2.0, the last one whose agents shared a credential."""
 ROLES = {
     "h1": "zookeeper master marathon agent",
     "h2": "zookeeper master",
@@ -48,8 +49,8 @@ def cluster(make_lab, tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def previous(cluster):
-    """The cluster, operated with the last release, which has set it up."""
-    previous = initialize(released(cluster, LAST_RELEASE, cluster.inventory.parent), ROLES)
+    """The cluster, operated with the release that has set it up."""
+    previous = initialize(released(cluster, RELEASE, cluster.inventory.parent), ROLES)
     previous.edit(lambda document: document.update(marathon=VOLUMES))
     previous.mesosctl("bootstrap", "--yes")
     previous.mesosctl("start-cluster")

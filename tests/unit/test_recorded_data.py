@@ -17,6 +17,7 @@ from mesosctl.runtime.agent import checkpoint
 from mesosctl.runtime.agent.nested.checkpoint import Kept, NestedCheckpoint
 from mesosctl.runtime.agent.recovery import RecoveredState, find
 from mesosctl.runtime.coordination.registry import FileStorage
+from mesosctl.runtime.marathon.core.structs import AppHistory
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.backup import read_backup, write_backup
 from mesosctl.runtime.master.agent_records import AGENTS
@@ -157,7 +158,7 @@ def kind_of(key: str) -> Any:
     prefix = f"{key.partition(':')[0]}:" if ":" in key else key
     if prefix in (records.APP, records.POD):
         return (model.App if prefix == records.APP else model.Pod) if "@" in key else str
-    return MARATHONS[prefix]
+    return AppHistory if prefix == records.HISTORY else MARATHONS[prefix]
 
 
 def test_marathon_keeps_every_key_of_its_state(state: dict[str, bytes]) -> None:
@@ -166,7 +167,7 @@ def test_marathon_keeps_every_key_of_its_state(state: dict[str, bytes]) -> None:
 
     for key, value in state.items():
         assert not recorded.lost(plain(value), plain(records.write(records.read(value, kind_of(key))))), key
-    assert {f"{key.partition(':')[0]}:" for key in state if ":" in key} == {
+    assert {f"{key.partition(':')[0]}:" for key in state if ":" in key} - {records.HISTORY} == {
         *(key for key in MARATHONS if ":" in key),
         records.APP,
         records.POD,
