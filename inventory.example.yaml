@@ -3,8 +3,13 @@
 # `mesosctl schema` prints its JSON Schema for editors.
 # Secrets are references: env:NAME (a variable of the environment) or file:PATH (a file only you can read).
 
-# Name of the cluster.
+# Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.
+# For instance: demo
 name: demo
+
+# Edition of the defaults for production. Default: 1 with lists of hosts, none with `hosts`. (1-1)
+# For instance: 1
+defaults: null
 
 # Passwords and TLS for all services, made by mesosctl; `mesosctl secure` turns them on in a running
 # cluster. (moving, or true or false)
@@ -63,7 +68,8 @@ ssh:
   # Seconds until a host counts as unreachable. (1-600)
   connect_timeout: 10
 
-# The hosts by name.
+# The hosts by name, each with its roles.
+# For instance: {node1: {roles: [master]}}
 hosts:
   node1:
     # The address at which other hosts reach it. Default: the host's name.
@@ -97,7 +103,7 @@ hosts:
     address: 192.0.2.15
     roles: [agent]
 
-# The HTTP proxy.
+# The HTTP proxy. (one address for http and https)
 proxy:
   # Proxy for http.
   # For instance: http://proxy.example.com:8080/
@@ -117,7 +123,8 @@ proxy:
   # Authority of a proxy that intercepts TLS; the hosts trust it.
   # For instance: proxy-ca.pem
   ca: null
-  # What is reached directly, translated into what each tool can express.
+  # What is reached directly, translated into what each tool can express. (the value of the variable,
+  # such as localhost,.corp.example.com,10.0.0.0/8)
   no_proxy:
     # Exact names and addresses.
     hosts: [localhost, 127.0.0.1]

@@ -9,13 +9,17 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError
+from mesosctl.inventory import editions, lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.model import NOTHING, Cluster, Host, Keys, Mesos, Names, Role, Secret, Ssh, Tls
+from mesosctl.inventory.spec_lists import LISTS
+from mesosctl.inventory.unnamed import provisional_name
+from mesosctl.model import NOTHING, Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
 from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
+from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.settings.problem import Severity
-from mesosctl.settings.reader import SettingsReader
+from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.secrets import named_file
 from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.text import read_text
@@ -33,25 +37,24 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     be used for anything else.
     """
     values = dict(values)
-    name = values.pop("name", "")
+    has_lists = lists.is_used(reader)
+    declared = _declared_hosts(values, reader)
+    name = values.pop("name", None) or provisional_name(path, _addresses_of_masters(declared))
     ssh = values.pop("ssh", Ssh())
-    declared: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
-    ids = _zookeeper_ids(declared, reader)
-    folder = state_home() / (name or "unnamed")
+    ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
+    folder = state_home() / name
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
     hosts = tuple(_host(key, given, ssh, ids.get(key), stored) for key, given in declared.items())
-    if values.get("names", Names()).enabled and values.get("distribution", "bundled") == "bundled":
-        hosts = tuple(replace(host, with_names=True) for host in hosts)
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
-    secure = values.get("secure", False)
-    if secure and reader.given(("mesos", "authentication")) and not reader.given(_OPERATORS):
-        values["mesos"] = _with_operators(values["mesos"], "all")
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
+    if has_lists:
+        values.setdefault("defaults", editions.FIRST)
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
     cluster = Cluster(
         name=name,
+        origins=Origins(has_lists=has_lists, is_unnamed=not reader.given(("name",))),
         own={type(settings): settings for settings in own},
         hosts=hosts,
         path=path.absolute(),
@@ -60,7 +63,36 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
         mesos=_mesos(values.pop("mesos", Mesos()), name, hosts, reader),
         **values,
     )
-    return _secured(cluster, reader) if secure else cluster
+    cluster = _with_names(editions.with_defaults(cluster, reader))
+    return _secured(cluster, reader) if cluster.secure else cluster
+
+
+def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
+    """Takes the hosts out of the values, in whichever form the inventory has them."""
+    by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
+    by_role = {role: values.pop(key) for role, key in LISTS.items() if key in values}
+    if not lists.is_used(reader):
+        return by_name
+    if not reader.given(("hosts",)):
+        return lists.as_hosts(by_role, reader)
+    for role in by_role:
+        reader.complain(
+            (LISTS[role],),
+            "an inventory has either lists of hosts or `hosts`, not both",
+            expected=f"the role {role} in the `roles` of these hosts",
+        )
+    reader.invalidate(("hosts", ANY))
+    return by_name
+
+
+def _addresses_of_masters(declared: Mapping[str, dict[str, Any]]) -> list[str]:
+    return [given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ())]
+
+
+def _with_names(cluster: Cluster) -> Cluster:
+    if not (cluster.names.enabled and cluster.distribution == "bundled"):
+        return cluster
+    return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 
 
 def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
@@ -73,9 +105,11 @@ def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
             ("mesos", "tls"),
             "`secure: true` creates its own certificates",
             involved=(("secure",),),
-            expected="no mesos.tls, or no `secure`",
+            expected="no mesos.tls, or `secure: false`",
         )
         return cluster
+    if not reader.given(_OPERATORS):
+        cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
     more = tuple(urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts)
@@ -147,6 +181,12 @@ def _mesos(mesos: Mesos, name: str, hosts: tuple[Host, ...], reader: SettingsRea
     return replace(mesos, cluster=mesos.cluster or name, quorum=quorum)
 
 
+def _provisional_ids(declared: Mapping[str, dict[str, Any]]) -> dict[str, int]:
+    """The ids of a new ensemble. A run replaces them with those that the hosts have recorded."""
+    members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
+    return {name: number for number, name in enumerate(members, 1)}
+
+
 def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReader) -> dict[str, int]:
     """The ids of the hosts with the role zookeeper: as given, or by position if none is given."""
     members = [name for name, given in declared.items() if Role.ZOOKEEPER in given.get("roles", ())]
@@ -180,7 +220,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
             severity=Severity.WARNING,
             expected=f"an explicit zookeeper_id for every host ({numbers}{', …' if len(members) > 5 else ''})",
         )
-    return {name: number for number, name in enumerate(members, 1)}
+    return _provisional_ids(declared)
 
 
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:

@@ -10,6 +10,7 @@ import ipaddress
 from contextlib import suppress
 
 from mesosctl.inventory import ports
+from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
@@ -39,15 +40,13 @@ _SHARED = ("/boot", "/home", "/opt", "/tmp", "/usr/lib", "/usr/local", "/var/cac
 _ONE_HOST_FLAGS = ("advertise_ip", "hostname", "ip", "ip6")
 """Flags that must differ from host to host."""
 
-_LONGEST_TASK_USER = 20
-"""Leaves room for a group's digest in the 32 characters of an account's name."""
-
 
 def check(cluster: Cluster, reader: SettingsReader) -> None:
     """Report all contradictions to the reader."""
     if not cluster.hosts:
         message = "the cluster has no hosts"
-        reader.complain(("hosts",), message, involved=_roles(()), expected="at least one host with its roles")
+        expected = "lists such as `masters: [10.0.0.11]` and `agents: [10.0.0.21]`, or `hosts` with their roles"
+        reader.complain(("hosts",), message, involved=_roles(()), expected=expected)
         return
     _names(cluster, reader)
     _addresses(cluster, reader)
@@ -462,8 +461,8 @@ def _secrets(cluster: Cluster, reader: SettingsReader) -> None:
 
 
 def _group_users(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= _LONGEST_TASK_USER:
-        expected = f"a hardening.task_user of at most {_LONGEST_TASK_USER} characters"
+    if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
+        expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
         reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
 
 

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from mesosctl.inventory.spec import HOST, INVENTORY
+from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.settings.section import Key, Section
 
 _HEADER = """\
@@ -30,7 +31,8 @@ def example() -> str:
     """The text of the file."""
     lines = [f"# {line}" for line in _HEADER.splitlines()]
     for key in INVENTORY.keys.values():
-        lines += ["", *_key(key, "")]
+        if key.name not in LISTS.values():
+            lines += ["", *_key(key, "")]
     return "\n".join(lines) + "\n"
 
 
@@ -90,7 +92,7 @@ def _key(key: Key, indent: str) -> Iterator[str]:
             yield f"{indent}{key.name}:"
         yield from (indent + line for line in children)
     else:
-        yield f"{indent}{key.name}: {key.example if key.required else flow(key.default)}"
+        yield f"{indent}{key.name}: {key.example if key.required or key.name == 'name' else flow(key.default)}"
 
 
 def _host(values: Mapping[str, Any], indent: str, *, every: bool) -> Iterator[str]:

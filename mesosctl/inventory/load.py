@@ -11,6 +11,7 @@ from mesosctl.inventory.checks import check
 from mesosctl.inventory.invisible import as_it_looks, invisible_characters
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, elsewhere
+from mesosctl.inventory.spec_lists import with_canonical_keys
 from mesosctl.model import NOTHING, Cluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, Problem, Severity
@@ -91,7 +92,7 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
         return None
-    values = INVENTORY.values(root, (), reader)
+    values = INVENTORY.values(with_canonical_keys(root), (), reader)
     if values is None:
         return None
     if alone:

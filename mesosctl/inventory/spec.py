@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl import model
+from mesosctl.inventory import editions, spec_lists
 from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.model import distribution
 from mesosctl.settings import flags
@@ -86,7 +87,7 @@ HOST = Section(
     ),
     Key(
         "host_keys",
-        ListOf(form.HOST_KEY, example="ssh-ed25519 AAAA…"),
+        ListOf(form.HOST_KEY, example="ssh-ed25519 AAAA…", is_phrase=True),
         "Pinned SSH host keys. Default: those that `mesosctl hosts trust` stored.",
     ),
     Key(
@@ -435,7 +436,21 @@ OWN = {model.Role.MONITORING: MONITORING, model.Role.INGRESS: INGRESS}
 INVENTORY = Section(
     model.Cluster,
     "A cluster.",
-    Key("name", form.CLUSTER_NAME, "Name of the cluster.", example="demo", synonyms=("cluster",)),
+    Key(
+        "name",
+        form.CLUSTER_NAME,
+        "Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.",
+        default=None,
+        example="demo",
+        synonyms=("cluster",),
+    ),
+    Key(
+        "defaults",
+        Integer(editions.FIRST, editions.LATEST, "an edition"),
+        "Edition of the defaults for production. Default: 1 with lists of hosts, none with `hosts`.",
+        example=str(editions.LATEST),
+    ),
+    *spec_lists.KEYS,
     Key(
         "secure",
         Either(model.MOVING, model.MOVING, BOOLEAN),
@@ -446,7 +461,8 @@ INVENTORY = Section(
     Key(
         "hosts",
         MapOf(form.HOST_NAME, Overrides(HOST), "a mapping of host names to addresses and roles"),
-        "The hosts by name.",
+        "The hosts by name, each with its roles.",
+        default=model.NOTHING,
         example="{node1: {roles: [master]}}",
     ),
     Key("proxy", PROXY, PROXY.doc, common=True),

@@ -6,12 +6,44 @@ from typing import Any
 
 from mesosctl import model
 from mesosctl.settings import formats as form
+from mesosctl.settings import nodes
 from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.secrets import SECRET, literal
-from mesosctl.settings.section import Key, Section
+from mesosctl.settings.section import Abbreviated, Key, Section
 
-NO_PROXY = Section(
+
+def _entry(word: str, value: nodes.Node) -> tuple[nodes.Scalar, nodes.Node]:
+    return nodes.Scalar(value.mark, value.mark, word, plain=True), value
+
+
+def _sorted_exceptions(node: nodes.Node) -> nodes.Mapping:
+    """The keys that the value of the variable no_proxy stands for. This machine itself is always reached directly."""
+    items = node.items if isinstance(node, nodes.Sequence) else [node]
+    lists = {key: nodes.Sequence(node.mark) for key in ("hosts", "domains", "cidrs")}
+    own = model.NoProxy().hosts
+    lists["hosts"].items += [nodes.Scalar(node.mark, node.mark, name, plain=False) for name in own]
+    for item in items:
+        if not isinstance(item, nodes.Scalar):
+            lists["hosts"].items.append(item)
+            continue
+        for word in nodes.words(item):
+            if "/" in word.text:
+                lists["cidrs"].items.append(word)
+            elif word.text.startswith((".", "*.")):
+                lists["domains"].items.append(word)
+            elif word.text not in own:
+                lists["hosts"].items.append(word)
+    return nodes.Mapping(node.mark, {key: _entry(key, value) for key, value in lists.items()})
+
+
+def _for_all_schemes(node: nodes.Node) -> nodes.Mapping | None:
+    if not isinstance(node, nodes.Scalar):
+        return None
+    return nodes.Mapping(node.mark, {scheme: _entry(scheme, node) for scheme in ("http", "https")})
+
+
+NO_PROXY = Abbreviated(
     model.NoProxy,
     "What is reached directly, translated into what each tool can express.",
     Key("hosts", ListOf(form.ADDRESS, example="localhost, 127.0.0.1"), "Exact names and addresses."),
@@ -24,6 +56,9 @@ NO_PROXY = Section(
     ),
     Key("cidrs", ListOf(form.NETWORK, example="10.0.0.0/8"), "Networks.", example="[10.0.0.0/8]", common=True),
     Key("nodes", BOOLEAN, "Add the name and address of every host of the cluster."),
+    expand=_sorted_exceptions,
+    short_types=("string", "array"),
+    note="the value of the variable, such as localhost,.corp.example.com,10.0.0.0/8",
 )
 
 PROXY_TOOLS = Section(
@@ -63,7 +98,7 @@ def _proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> mod
     return model.Proxy(**values)
 
 
-PROXY = Section(
+PROXY = Abbreviated(
     model.Proxy,
     "The HTTP proxy.",
     Key("http", form.PROXY_ADDRESS, "Proxy for http.", example="http://proxy.example.com:8080/", common=True),
@@ -79,5 +114,8 @@ PROXY = Section(
     Key(
         "users", ListOf(form.USER, example="root"), "Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written."
     ),
+    expand=_for_all_schemes,
+    short_types=("string",),
+    note="one address for http and https",
     finish=_proxy,
 )

@@ -17,6 +17,7 @@ from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
 from mesosctl.model.once import once_per_cluster
+from mesosctl.model.origins import Origins
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
@@ -469,6 +470,9 @@ class Cluster:
     hosts: tuple[Host, ...]
     path: Path
     """The inventory that it was read from."""
+    defaults: int | None = None
+    """The edition of the defaults. None: those of these classes."""
+    origins: Origins = Origins()
     secure: bool | str = False
     """Everybody needs a password, and all connections to Mesos and Marathon are encrypted. With `MOVING`, all of that
     is accepted, but not required yet."""

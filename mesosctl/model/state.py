@@ -33,6 +33,11 @@ class ClusterState:
         return self.folder / "format"
 
     @property
+    def members(self) -> Path:
+        """The addresses of the hosts, one a line. Only a cluster that was named by mesosctl has this file."""
+        return self.folder / "members"
+
+    @property
     def known_hosts(self) -> Path:
         """Host keys that `hosts trust` stored, in OpenSSH's format."""
         return self.folder / "known_hosts"

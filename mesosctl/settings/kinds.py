@@ -200,26 +200,27 @@ class Either(ScalarKind):
 
 
 class ListOf(Kind):
-    """A list of different values, read into a tuple."""
+    """A list of different values, read into a tuple. It may also be written as text: `docker,mesos`, or one value.
 
-    def __init__(self, item: Kind, *, minimum: int = 0, example: str = "") -> None:
+    `is_phrase` says that a value may have spaces and commas, so that text is always a single value.
+    """
+
+    def __init__(self, item: Kind, *, minimum: int = 0, example: str = "", is_phrase: bool = False) -> None:
         self.item = item
         self.minimum = minimum
         self.note = item.note
         self.secret = item.secret
+        self.is_phrase = is_phrase or item.secret
         self.expected = f"a list such as [{example}]" if example else "a list"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
-        if not isinstance(node, nodes.Sequence):
-            if self.secret:
-                reader.hide(node.mark)
-            meant = f"[{node.text}]" if isinstance(node, nodes.Scalar) and self._one(node) else ""
-            message = f"`{path[-1]}` is {describe(node)}"
-            return reader.error(node.mark, message, expected=self.expected, suggestion=meant)
-        if len(node.items) < self.minimum:
+        items = self.items(node, path, reader)
+        if items is None:
+            return INVALID
+        if len(items) < self.minimum:
             return reader.error(node.mark, f"`{path[-1]}` is empty", expected=self.expected)
         values: list[Any] = []
-        for index, item in enumerate(node.items):
+        for index, item in enumerate(items):
             place = (*path, str(index))
             reader.place(place, item.mark)
             value = self.item.read(item, (*path[:-1], f"{path[-1]}[{index}]"), reader)
@@ -229,18 +230,20 @@ class ListOf(Kind):
                 values.append(value)
         return tuple(values)
 
-    def _one(self, node: nodes.Scalar) -> bool:
-        if node.null or not isinstance(self.item, ScalarKind):
-            return False
-        try:
-            self.item.parse(node.text)
-        except Wrong:
-            return False
-        return True
+    def items(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> list[nodes.Node] | None:
+        """The nodes of the values, or None after reporting that this is no list."""
+        if isinstance(node, nodes.Sequence):
+            return node.items
+        if isinstance(node, nodes.Scalar) and not node.null:
+            return [node] if self.is_phrase else [*nodes.words(node)]
+        if self.secret:
+            reader.hide(node.mark)
+        reader.error(node.mark, f"`{path[-1]}` is {describe(node)}", expected=self.expected)
+        return None
 
     def schema(self) -> dict[str, Any]:
         limit = {"minItems": self.minimum} if self.minimum else {}
-        return {"type": "array", "items": self.item.schema(), "uniqueItems": True, **limit}
+        return {"type": ["array", "string"], "items": self.item.schema(), "uniqueItems": True, **limit}
 
 
 class MapOf(Kind):

@@ -7,7 +7,8 @@ expected type interprets them later.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import re
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -82,6 +83,17 @@ def compose(text: str, complain: Complain) -> Node | None:
     finally:
         loader.dispose()
     return builder.root if builder.wants_more else None
+
+
+def words(scalar: Scalar) -> Iterator[Scalar]:
+    """The parts of a text between commas and white space. Each has its own place if the text is on one line."""
+    start, end = scalar.mark, scalar.end
+    quotes = 0 if scalar.plain else 1
+    is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quotes
+    for word in re.finditer(r"[^,\s]+", scalar.text):
+        if is_verbatim:
+            start, end = (Mark(scalar.mark.line, scalar.mark.column + quotes + offset) for offset in word.span())
+        yield Scalar(start, end, word[0], plain=False)
 
 
 def _mark(mark: Any) -> Mark:

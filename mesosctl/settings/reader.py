@@ -54,6 +54,7 @@ class SettingsReader:
         self.files: dict[Path, None] = {}
         """Files that the inventory names: secrets, keys and certificates."""
         self._places: dict[KeyPath, Mark] = {(): Mark(1, 1)}
+        self._cleared: set[KeyPath] = set()
         self._broken: set[KeyPath] = set()
         self._malformed: set[Mark] = set()
 
@@ -64,6 +65,14 @@ class SettingsReader:
     def given(self, path: KeyPath) -> bool:
         """Whether the inventory has a value at this path, valid or not."""
         return path in self._places
+
+    def clear(self, path: KeyPath) -> None:
+        """Remember that the inventory sets a key to `null`."""
+        self._cleared.add(path)
+
+    def mentions(self, path: KeyPath) -> bool:
+        """Whether the inventory decides about a key, with a value or with `null`."""
+        return self.given(path) or path in self._cleared
 
     def broken(self, path: KeyPath) -> bool:
         return path in self._broken

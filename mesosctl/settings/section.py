@@ -16,6 +16,7 @@ REQUIRED: Any = dataclasses.MISSING
 FROM_MODEL: Any = object()
 
 Finish = Callable[[dict[str, Any], KeyPath, SettingsReader], Any]
+Expand = Callable[[nodes.Node], nodes.Mapping | None]
 
 
 class Key:
@@ -108,6 +109,7 @@ class Section(Kind):
 
     def _value(self, key: Key, node: nodes.Node, path: KeyPath, reader: SettingsReader, values: dict[str, Any]) -> None:
         if key.optional and isinstance(node, nodes.Scalar) and node.null:
+            reader.clear(path)
             return
         reader.place(path, node.mark)
         value = key.kind.read(node, path, reader)
@@ -163,6 +165,34 @@ class Overrides(Kind):
         for described in schema["properties"].values():
             described.pop("default", None)
         return schema
+
+
+class Abbreviated(Section):
+    """A section that can also be written as text or as a list. `expand` returns the mapping that this stands for."""
+
+    def __init__(
+        self,
+        model: Callable[..., Any],
+        doc: str,
+        *keys: Key,
+        expand: Expand,
+        short_types: tuple[str, ...],
+        note: str,
+        finish: Finish | None = None,
+    ) -> None:
+        super().__init__(model, doc, *keys, finish=finish)
+        self.note = note
+        self.expected = f"{note}, or {self.expected}"
+        self._expand = expand
+        self._short_types = short_types
+
+    def values(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> dict[str, Any] | None:
+        is_short = isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and not node.null)
+        return super().values((is_short and self._expand(node)) or node, path, reader)
+
+    def schema(self) -> dict[str, Any]:
+        schema = super().schema()
+        return {**schema, "type": [*schema["type"], *self._short_types]}
 
 
 class Variants(Kind):

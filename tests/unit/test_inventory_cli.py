@@ -125,7 +125,7 @@ def test_validate_prints_all_problems() -> None:
     assert done.returncode == ExitCode.INVALID_INVENTORY
     assert done.stdout == ""
     assert done.stderr.startswith(
-        "i.yaml:4:1: error: unknown key `prot`\n  prot: 1\n  ^\n  expected: one of name, secure"
+        "i.yaml:4:1: error: unknown key `prot`\n  prot: 1\n  ^\n  expected: one of name, defaults"
     )
     assert "i.yaml:5:17: warning: the inventory contains a secret" in done.stderr
     assert done.stderr.endswith("i.yaml: 1 error, 1 warning\n")

@@ -19,6 +19,7 @@ from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
 from mesosctl.inventory.spec import OWN
+from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.settings import nodes
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import REQUIRED, Overrides, Section, Variants
@@ -29,6 +30,7 @@ EXAMPLE = Path(__file__).parents[2] / "inventory.example.yaml"
 NOT_DECLARED = {
     "Cluster": {
         "own",
+        "origins",
         "path",
         "state_dir",
         "keys",
@@ -49,10 +51,12 @@ OTHER_DEFAULTS = {
     ("Mesos", "quorum"): "auto",
     ("Mesos", "cluster"): None,
     ("Host", "ssh"): None,
+    ("Cluster", "name"): None,
+    ("Cluster", "hosts"): {},
     ("Clusterd", "name"): REQUIRED,
 }
 """Keys whose default the loader replaces."""
-OUTSIDE_THE_MODEL = {("Cluster", "ssh"), ("Mail", "from"), *(("Cluster", role) for role in OWN)}
+OUTSIDE_THE_MODEL = {("Cluster", "ssh"), ("Mail", "from"), *(("Cluster", key) for key in (*OWN, *LISTS.values()))}
 """Keys that are merged into the hosts, a keyword of Python, and sections of components."""
 
 
@@ -78,7 +82,7 @@ def test_every_section_of_the_model_has_a_spec() -> None:
         name
         for name, item in vars(model).items()
         if dataclasses.is_dataclass(item)
-        and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault", "SharedLogin"}
+        and name not in {"Secret", "ProxyUrl", "Keys", "Platform", "Bundle", "Vault", "SharedLogin", "Origins"}
     }
     of_components = {section.model.__name__ for own in OWN.values() for section in sections(own)}
     assert set(ALL) == declared | {"Clusterd"} | of_components
@@ -114,7 +118,7 @@ def test_every_key_is_in_the_example() -> None:
     def names(section: Section, text: Any) -> None:
         assert isinstance(text, dict)
         for key in section.keys.values():
-            assert key.name in text
+            assert key.name in text or key.name in LISTS.values()
             if isinstance(key.kind, Section) and text[key.name] is not None:
                 names(key.kind, text[key.name])
 

@@ -1,0 +1,129 @@
+"""The editions of the defaults: the settings that the key `defaults` stands for.
+
+A released edition never changes, so that a newer mesosctl does not change a running cluster. Better defaults go into
+the next edition. A key that the inventory sets always wins, and a default that the cluster cannot have is left out
+with a note.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from ipaddress import IPv4Network, ip_address
+from types import MappingProxyType
+from typing import Any
+
+from mesosctl.frozen import frozen
+from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.model.origins import LeftOut
+from mesosctl.settings.reader import KeyPath, SettingsReader
+
+LONGEST_TASK_USER = 20
+"""Leaves room for a group's digest in the 32 characters of an account's name."""
+
+
+@frozen()
+class Need:
+    """A condition of a default. It sees the inventory's own settings, and the defaults above it in the edition."""
+
+    is_met: Callable[[Cluster], bool]
+    reason: str
+    """Completes "left out, because …"."""
+
+
+@frozen()
+class Default:
+    key: str
+    """The path in the inventory, with dots."""
+    value: Any
+    """As the model holds it. The value of a flag is text."""
+    needs: tuple[Need, ...] = ()
+
+    @property
+    def path(self) -> KeyPath:
+        return tuple(self.key.split("."))
+
+
+def _hosts_avoid_network_of_names(cluster: Cluster) -> bool:
+    network = IPv4Network(cluster.names.network)
+    for host in cluster.hosts:
+        with suppress(ValueError):  # its address is a name
+            if ip_address(host.address) in network:
+                return False
+    return True
+
+
+def _has_usual_principal(cluster: Cluster) -> bool:
+    authentication = cluster.mesos.authentication
+    return authentication is None or authentication.marathon in (None, "marathon")
+
+
+BUNDLED = Need(lambda cluster: cluster.distribution == "bundled", "only the bundled runtime supports that")
+_MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
+_AGENT_LOGINS = Need(
+    lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
+    "every agent would need Marathon's only password",
+)
+_FREE_NETWORK = Need(_hosts_avoid_network_of_names, "a host has an address in names.network")
+_SHORT_TASK_USER = Need(
+    lambda cluster: 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER,
+    f"that needs a hardening.task_user of at most {LONGEST_TASK_USER} characters",
+)
+_USUAL_PRINCIPAL = Need(_has_usual_principal, "mesos.authentication.marathon sets another principal")
+
+EDITIONS: Mapping[int, tuple[Default, ...]] = {
+    1: (
+        Default("secure", True),
+        Default("hardening.admin_credentials", ()),
+        Default("hardening.protect_zookeeper_root", True, (BUNDLED,)),
+        Default("hardening.restrict_node_key", True),
+        Default("hardening.task_user", "mesos-task"),
+        Default("hardening.group_users", True, (BUNDLED, _SHORT_TASK_USER)),
+        Default("hardening.protect_monitoring", True),
+        Default("firewall", FirewallMode.MANAGED),
+        Default("volume_retention", "7days", (BUNDLED,)),
+        Default("tasks.enforce_mem", True, (BUNDLED,)),
+        Default("tasks.log_size", "10MB", (BUNDLED,)),
+        Default("tasks.image_retention", "7days", (BUNDLED,)),
+        Default("names.enabled", True, (BUNDLED, _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
+        Default("marathon.secrets", True, (BUNDLED,)),
+        Default("marathon.flags.mesos_role", "marathon"),
+        Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
+        Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (BUNDLED,)),
+    ),
+}
+FIRST, LATEST = min(EDITIONS), max(EDITIONS)
+
+
+def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
+    """The cluster with the defaults of its edition wherever the inventory is silent."""
+    applied, left_out = [], []
+    for default in EDITIONS.get(cluster.defaults or 0, ()):
+        if reader.mentions(default.path):
+            continue
+        unmet = next((need for need in default.needs if not need.is_met(cluster)), None)
+        if unmet:
+            left_out.append(LeftOut(key=default.key, reason=unmet.reason))
+        else:
+            cluster = _with_setting(cluster, default.path, default.value)
+            applied.append(default.key)
+    return replace(cluster, origins=replace(cluster.origins, edition=frozenset(applied), left_out=tuple(left_out)))
+
+
+def _with_setting(cluster: Cluster, path: KeyPath, value: Any) -> Cluster:
+    from mesosctl.inventory.spec import OWN  # the spec reads the numbers of the editions from here
+
+    if path[0] not in OWN:
+        changed: Cluster = _replaced(cluster, path, value)
+        return changed
+    section: Any = OWN[Role(path[0])].model
+    return replace(cluster, own={**cluster.own, section: _replaced(cluster.settings(section), path[1:], value)})
+
+
+def _replaced(settings: Any, path: KeyPath, value: Any) -> Any:
+    """A section of the model, or a mapping of flags, with another value at a path."""
+    name, rest = path[0], path[1:]
+    if isinstance(settings, Mapping):
+        return MappingProxyType({**settings, name: value})
+    return replace(settings, **{name: _replaced(getattr(settings, name), rest, value) if rest else value})

@@ -1,0 +1,81 @@
+"""The keys that list hosts by role; see `mesosctl.inventory.spec`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from mesosctl.model import Role
+from mesosctl.settings import nodes
+from mesosctl.settings.host_entry import SYNTAX, HostEntryKind
+from mesosctl.settings.kinds import ListOf
+from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
+from mesosctl.settings.section import Key
+
+LISTS = {
+    Role.MASTER: "masters",
+    Role.ZOOKEEPER: "zookeepers",
+    Role.AGENT: "agents",
+    Role.MARATHON: "marathons",
+    Role.INGRESS: "ingresses",
+    Role.MONITORING: "monitors",
+}
+ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
+"""The roles that the masters get if the inventory has no list for them."""
+ALSO_SECTIONS = (Role.MARATHON, Role.INGRESS, Role.MONITORING)
+"""The key that is named like one of these roles has its settings. If it holds a list, that is the list of hosts."""
+
+
+class HostList(ListOf):
+    """Reads each entry together with its place."""
+
+    def __init__(self) -> None:
+        super().__init__(HostEntryKind(), example="10.0.0.11, 10.0.0.12")
+        self.note = f"each {SYNTAX}"
+
+    def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
+        items = [] if isinstance(node, nodes.Scalar) and node.null else self.items(node, path, reader)
+        if items is None:
+            return INVALID
+        entries = []
+        for index, item in enumerate(items):
+            entry = self.item.read(item, (f"{path[-1]}[{index}]",), reader)
+            if entry is INVALID:
+                reader.invalidate(path)
+            else:
+                entries.append((entry, item.mark))
+        return tuple(entries)
+
+    def schema(self) -> dict[str, Any]:
+        return {**super().schema(), "type": ["array", "string", "null"]}
+
+
+def _key(role: Role, doc: str, example: str, *synonyms: str) -> Key:
+    return Key(LISTS[role], HostList(), doc, default=(), example=example, synonyms=synonyms)
+
+
+_SERVERS = "[10.0.0.11, 10.0.0.12, 10.0.0.13]"
+KEYS = (
+    _key(Role.MASTER, "The hosts of the Mesos masters. Lists of hosts take the place of `hosts`.", _SERVERS),
+    _key(Role.ZOOKEEPER, "The hosts of ZooKeeper. Default: the masters.", _SERVERS),
+    _key(Role.AGENT, "The hosts that run tasks.", "[10.0.0.21, big=admin@10.0.0.22]", "slaves"),
+    _key(Role.MARATHON, "The hosts of Marathon. Default: the masters.", _SERVERS),
+    _key(Role.INGRESS, "The hosts that serve apps at ports 80 and 443.", "[10.0.0.11, 10.0.0.12]"),
+    _key(Role.MONITORING, "The hosts of Prometheus and Alertmanager.", "[10.0.0.13]"),
+)
+
+
+def with_canonical_keys(root: nodes.Node) -> nodes.Node:
+    """The document in which `ingress: [HOST…]` is called `ingresses`, and likewise the other `ALSO_SECTIONS`."""
+    if not isinstance(root, nodes.Mapping) or "hosts" in root.entries:
+        return root
+    renamed = {
+        str(role): LISTS[role]
+        for role in ALSO_SECTIONS
+        if role in root.entries and LISTS[role] not in root.entries and _lists_hosts(root.entries[role][1])
+    }
+    return nodes.Mapping(root.mark, {renamed.get(word, word): entry for word, entry in root.entries.items()})
+
+
+def _lists_hosts(node: nodes.Node) -> bool:
+    """A single word is not taken for a host: it is more likely `true` or `off`."""
+    return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

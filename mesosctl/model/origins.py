@@ -1,0 +1,41 @@
+"""Which parts of a cluster its inventory does not spell out, and where they come from instead."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from mesosctl.frozen import frozen
+from mesosctl.text import host_list
+
+
+@frozen(kw_only=True)
+class LeftOut:
+    """A default that the cluster, or some of its hosts, cannot have."""
+
+    key: str
+    reason: str
+    hosts: tuple[str, ...] = ()
+    """Empty if no host has it."""
+
+
+@frozen(kw_only=True)
+class Origins:
+    has_lists: bool = False
+    """The inventory lists its hosts by role. It then has no ZooKeeper ids: the hosts record them."""
+    is_unnamed: bool = False
+    """The inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into it."""
+    edition: frozenset[str] = frozenset()
+    """The keys, as paths with dots, whose values come from the edition of the defaults."""
+    left_out: tuple[LeftOut, ...] = ()
+
+
+def notes(left_out: Iterable[LeftOut]) -> list[str]:
+    """A sentence for each reason why defaults are left out."""
+    keys: dict[tuple[str, tuple[str, ...]], list[str]] = {}
+    for default in left_out:
+        keys.setdefault((default.reason, default.hosts), []).append(default.key)
+    sentences = []
+    for (reason, hosts), names in keys.items():
+        where = f" on {host_list(list(hosts), 60)}" if hosts else ""
+        sentences.append(f"left out{where}, because {reason}: {', '.join(names)}")
+    return sentences
