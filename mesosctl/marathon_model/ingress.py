@@ -9,6 +9,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections.abc import Callable, Iterable, Iterator
+from enum import Enum, auto
 from typing import Annotated, Any, Literal, NamedTuple
 
 import msgspec
@@ -30,7 +31,38 @@ BasicAuth = Annotated[
 
 INTERNAL = "internal"
 """The group of apps that only internal networks may reach. Apps without a group are in it."""
-_USUAL_GROUPS = frozenset({"external", INTERNAL})
+USUAL_GROUPS = frozenset({"external", INTERNAL})
+
+
+class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of an ingress that decide which URLs it gives an app. The defaults stand for unknown ones."""
+
+    public_groups: frozenset[str] = frozenset({"external"})
+    has_https: bool = False
+    http_port: int = 80
+    https_port: int = 443
+    service_ports: tuple[tuple[int, int], ...] = ((1, 65535),)
+    """The first and the last of each range."""
+    is_reported: bool = False
+    """Whether these are the real settings. If not, the ingress may have groups that are not listed."""
+
+    @property
+    def groups(self) -> frozenset[str]:
+        return self.public_groups | {INTERNAL}
+
+    def serves(self, route: IngressRoute) -> bool:
+        return not self.groups.isdisjoint(route.groups or [INTERNAL])
+
+    def allows(self, port: int) -> bool:
+        return any(first <= port <= last for first, last in self.service_ports)
+
+    def urls(self, route: IngressRoute) -> Iterator[str]:
+        """Those of a route's host names."""
+        scheme, port, usual_port = ("https", self.https_port, 443) if self.has_https else ("http", self.http_port, 80)
+        for host in route.hosts:
+            authority = host if port == usual_port else f"{host}:{port}"
+            for path in route.paths or ["/"]:
+                yield f"{scheme}://{authority}{path}"
 
 
 class Upstream(msgspec.Struct, frozen=True):
@@ -88,7 +120,38 @@ class IngressClaim(NamedTuple):
     path: str = "/"
 
     def __str__(self) -> str:
-        return self.name + self.path * (self.path != "/")
+        return self.name if self.path == "/" else self.name + self.path
+
+
+class LabelFault(Enum):
+    # The label is ignored.
+    NO_SUCH_PORT = auto()
+    UNSUPPORTED = auto()
+    NEEDS_HOST_NAME = auto()
+    # The port is not served.
+    BAD_VALUE = auto()
+    MAY_RESTRICT = auto()
+    UDP = auto()
+
+
+class LabelProblem(NamedTuple):
+    fault: LabelFault
+    label: str
+    reason: str
+    """Reads on from the label's name."""
+    port_index: int | None = None
+
+    @property
+    def ends_service(self) -> bool:
+        """Whether the port is not served because of it."""
+        return self.fault in (LabelFault.BAD_VALUE, LabelFault.MAY_RESTRICT, LabelFault.UDP)
+
+    @property
+    def sentence(self) -> str:
+        return "UDP is not supported" if self.fault is LabelFault.UDP else f"{shown_label(self.label)} {self.reason}"
+
+    def __str__(self) -> str:
+        return f"port {self.port_index} is not served: {self.sentence}" if self.ends_service else self.sentence
 
 
 class Exposure(NamedTuple):
@@ -97,7 +160,11 @@ class Exposure(NamedTuple):
     routes: tuple[IngressRoute, ...] = ()
     refused: tuple[IngressRoute, ...] = ()
     """Routes with a wrong label. They are not served, but keep their names."""
-    problems: tuple[str, ...] = ()
+    label_problems: tuple[LabelProblem, ...] = ()
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        return tuple(map(str, self.label_problems))
 
 
 def _is_true(text: str) -> bool:
@@ -135,7 +202,10 @@ _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "DEPLOYMENT_GROUP": ("deployment_group", str, "a name"),
 }
 """By the end of a label's name: the field of the route, how to read the value, and what it must be."""
-_OF_APP = ("GROUP", "DEPLOYMENT_GROUP")
+PORT_LABELS = (*_LABELS, "ENABLED")
+"""The supported labels of a port, without `HAPROXY_0_`."""
+APP_LABELS = ("GROUP", "DEPLOYMENT_GROUP")
+_IGNORED = "is not supported, and is ignored"
 _OF_SCRIPTS = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
 _PROTECTS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
 """Unsupported labels that may restrict access. Serving the app without them could expose it."""
@@ -155,51 +225,67 @@ def exposure(app: App) -> Exposure:
     """The routes of an app, without their upstreams."""
     if app.requirePorts and not has_labels(app):
         return Exposure()  # its ports are host ports, which several apps may have
-    routes, refused, problems = list[IngressRoute](), list[IngressRoute](), list[str]()
-    of_app = {end: f"HAPROXY_{end}" for end in _OF_APP if f"HAPROXY_{end}" in app.labels}
-    names = [dict(of_app) for _ in app.ports]
-    for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
-        if match := _OF_PORT.fullmatch(name):
-            if int(match[1]) < len(names):
-                names[int(match[1])][match[2]] = name
-            else:
-                problems.append(f"{_shown(name)} is ignored: the app has no port with the index {match[1]}")
-        elif name not in of_app.values() and not _OF_SCRIPTS.fullmatch(name):
-            problems.append(f"{_shown(name)} is not supported, and is ignored")
-    for index, labels in enumerate(names):
-        switch, errors = labels.pop("ENABLED", None), []
+    labels_by_port, problems = _labels_by_port(app)
+    routes, refused = list[IngressRoute](), list[IngressRoute]()
+    service_ports, check_protocols = app.service_ports, _check_protocols(app)
+    for index, (port, labels) in enumerate(zip(app.ports, labels_by_port, strict=True)):
+        switch, of_port = labels.pop("ENABLED", None), list[LabelProblem]()
         try:
             if switch and not _is_true(app.labels[switch].strip()):
                 continue
         except ValueError:
-            errors.append(f"{switch} must be {_BOOLEAN}")
-        if "tcp" in app.ports[index].protocol:
-            route, mistakes = _route(app, index, labels, problems)
-            errors += mistakes
-            (refused if errors else routes).append(route)
+            of_port.append(LabelProblem(LabelFault.BAD_VALUE, switch or "", f"must be {_BOOLEAN}", index))
+        if "tcp" in port.protocol:
+            fields = _route_fields(app, index, labels, of_port)
+            route = _route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
+            (refused if any(problem.ends_service for problem in of_port) else routes).append(route)
         elif labels:
-            errors.append("UDP is not supported")
-        problems += [f"{_unserved(index)}{error}" for error in errors]
+            last_label = [*labels.values()][-1]
+            of_port.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
+        problems += sorted(of_port, key=lambda problem: problem.ends_service)
     return Exposure(tuple(routes), tuple(refused), tuple(problems))
 
 
 def pod_problems(pod: Pod) -> list[str]:
     """marathon-lb has no conventions for pods, so their labels have no meaning."""
-    names = [*pod.labels, *(name for each in pod.containers for name in each.labels)]
-    names += [name for each in pod.endpoints for name in each.labels]
-    if any(name.startswith("HAPROXY_") for name in names):
+    parts = (pod, *pod.containers, *pod.endpoints)
+    if any(name.startswith("HAPROXY_") for part in parts for name in part.labels):
         return ["its HAPROXY_ labels are ignored: the ingress serves apps, not pods"]
     return []
 
 
-def _unserved(index: int) -> str:
-    return f"port {index} is not served: "
+def shown_label(name: str) -> str:
+    return re.sub(r"[^\w.-]", "?", name[:80])
 
 
-def _route(app: App, index: int, labels: dict[str, str], warnings: list[str]) -> tuple[IngressRoute, list[str]]:
-    protocols = {check.protocol for check in app.healthChecks if check.port is None and (check.portIndex or 0) == index}
+def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]:
+    """For each port the names of its labels by their ends, and the problems of labels that belong to no port."""
+    of_app = {end: f"HAPROXY_{end}" for end in APP_LABELS if f"HAPROXY_{end}" in app.labels}
+    by_port, problems = [dict(of_app) for _ in app.ports], []
+    for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
+        if match := _OF_PORT.fullmatch(name):
+            if int(match[1]) < len(by_port):
+                by_port[int(match[1])][match[2]] = name
+            else:
+                reason = f"is ignored: the app has no port with the index {match[1]}"
+                problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
+        elif name not in of_app.values() and not _OF_SCRIPTS.fullmatch(name):
+            problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED))
+    return by_port, problems
+
+
+def _check_protocols(app: App) -> dict[int, set[str]]:
+    """The protocols of the health checks, by the index of their port."""
+    protocols: dict[int, set[str]] = {}
+    for check in app.healthChecks:
+        if check.port is None:
+            protocols.setdefault(check.portIndex or 0, set()).add(check.protocol)
+    return protocols
+
+
+def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[LabelProblem]) -> dict[str, Any]:
+    """The fields of a route that the labels of its port set. Adds to `problems`."""
     fields: dict[str, Any] = {}
-    errors = []
     for end, name in labels.items():
         value = app.labels[name].strip()
         if end in _LABELS:
@@ -208,31 +294,38 @@ def _route(app: App, index: int, labels: dict[str, str], warnings: list[str]) ->
                 checked = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
                 fields[field] = getattr(checked, field)
             except (ValueError, msgspec.ValidationError):
-                errors.append(f"{name} must be {expected}")
+                problems.append(LabelProblem(LabelFault.BAD_VALUE, name, f"must be {expected}", index))
         elif (end, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
             continue
         elif _PROTECTS.search(f"{end} {value}"):
-            errors.append(f"{_shown(name)} is not supported, and may restrict access; remove it")
+            reason = "is not supported, and may restrict access; remove it"
+            problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
         else:
-            warnings.append(f"{_shown(name)} is not supported, and is ignored")
-    needs_http = fields.keys() & {"hosts", "auth", "strip_prefix", "location_prefix"}
-    if needs_http and fields.get("mode") == "tcp":
-        errors.append(f"host names, paths and passwords need {labels['MODE']}=http")
-    if "VHOST" not in labels:
-        needless = (labels[end] for end in ("PATH", "REDIRECT_TO_HTTPS") if fields.get(_LABELS[end][0]))
-        warnings += [f"{name} is ignored without HAPROXY_{index}_VHOST" for name in needless]
+            problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED, index))
+    if _needs_http(fields) and fields.get("mode") == "tcp":
+        reason = "must be http for host names, paths and passwords"
+        problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
+    for end, field in (("PATH", "paths"), ("REDIRECT_TO_HTTPS", "redirects")):
+        if fields.get(field) and "VHOST" not in labels:
+            reason = f"is ignored without HAPROXY_{index}_VHOST"
+            problems.append(LabelProblem(LabelFault.NEEDS_HOST_NAME, labels[end], reason, index))
+    if "PATH" in labels:
+        fields["ignores_case"] = app.labels[labels["PATH"]].strip().startswith("-i ")
+    return fields
+
+
+def _needs_http(fields: dict[str, Any]) -> bool:
+    return not fields.keys().isdisjoint({"hosts", "auth", "strip_prefix", "location_prefix"})
+
+
+def _route(app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]) -> IngressRoute:
     defaults: dict[str, Any] = {
-        "port": app.service_ports[index] or None,
-        "mode": "http" if needs_http or protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
-        "weight": int("paths" in fields),
-        "ignores_case": app.labels.get(labels.get("PATH", ""), "").strip().startswith("-i "),
-        "checked": bool(protocols - {"COMMAND"}),
+        "port": service_port or None,
+        "mode": "http" if _needs_http(fields) or check_protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
+        "weight": 1 if "paths" in fields else 0,
+        "checked": bool(check_protocols - {"COMMAND"}),
     }
-    return IngressRoute(app.id, index, **defaults | fields), errors
-
-
-def _shown(name: str) -> str:
-    return re.sub(r"[^\w.-]", "?", name[:80])
+    return IngressRoute(app.id, index, **defaults | fields)
 
 
 def _claimed(app: App) -> tuple[IngressRoute, ...]:
@@ -248,12 +341,10 @@ def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str
     for old, new in changed:
         if old and old.labels != new.labels and (after := exposure(new)).refused:
             served = {route.index for route in exposure(old).routes}
-            for route in after.refused:
-                if route.index in served and _USUAL_GROUPS.intersection(route.groups or [INTERNAL]):
-                    prefix = _unserved(route.index)
-                    yield from (
-                        (new.id, each.removeprefix(prefix)) for each in after.problems if each.startswith(prefix)
-                    )
+            ended = {route.index for route in after.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])}
+            for problem in after.label_problems:
+                if problem.ends_service and problem.port_index in served and problem.port_index in ended:
+                    yield new.id, problem.sentence
 
 
 def new_conflicts(
@@ -263,22 +354,29 @@ def new_conflicts(
 
     Apps can share a host name by its paths, and a deployment group, only if the caller may change both (`is_own`).
     """
-    wishes = []
-    for old, new in changed:
-        held = {(claim, route.owner) for route in (_claimed(old) if old else ()) for claim in _with_group(route)}
-        wishes += [(c, route) for route in _claimed(new) for c in _with_group(route) if (c, route.owner) not in held]
+    wishes = [wish for old, new in changed for wish in _new_claims(old, new)]
     if not wishes:
         return
-    holders: dict[str, list[tuple[IngressClaim, IngressRoute]]] = {}
+    holders: dict[IngressClaim, dict[object, str]] = {}  # the first app of each owner
+    foreign: dict[str, tuple[IngressClaim, str]] = {}
     for route in (route for app in apps for route in _claimed(app)):
         for claim in _with_group(route):
-            holders.setdefault(claim.name, []).append((claim, route))
+            holders.setdefault(claim, {}).setdefault(route.owner, route.app)
+            if not is_own(route.app):
+                foreign.setdefault(claim.name, (claim, route.app))
     for claim, route in sorted(wishes, key=lambda wish: wish[0]):
-        for other_claim, other in holders.get(claim.name, ()):
-            collides = other_claim == claim and other.owner != route.owner
-            if other.app != route.app and (collides or not is_own(other.app)):
-                yield route.app, f"{other_claim} belongs to {other.app}"
-                break
+        rivals = (app for owner, app in holders.get(claim, {}).items() if owner != route.owner and app != route.app)
+        if rival := next(rivals, None):
+            yield route.app, f"{claim} belongs to {rival}"
+        elif claim.name in foreign and foreign[claim.name][1] != route.app:
+            held, holder = foreign[claim.name]
+            yield route.app, f"{held} belongs to {holder}"
+
+
+def _new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
+    held = {(claim, route.owner) for route in (_claimed(old) if old else ()) for claim in _with_group(route)}
+    for route in _claimed(new):
+        yield from ((claim, route) for claim in _with_group(route) if (claim, route.owner) not in held)
 
 
 def _with_group(route: IngressRoute) -> set[IngressClaim]:

@@ -97,7 +97,8 @@ def test_labels_of_a_udp_port_are_reported():
     udp = (PortDefinition(10001, protocol="udp"),)
     assert exposure(msgspec.structs.replace(app(), portDefinitions=udp)) == ((), (), ())
     labelled = msgspec.structs.replace(app(GROUP="external"), portDefinitions=udp)
-    assert exposure(labelled) == ((), (), ("port 0 is not served: UDP is not supported",))
+    assert exposure(labelled)[:2] == ((), ())
+    assert exposure(labelled).problems == ("port 0 is not served: UDP is not supported",)
 
 
 def test_labels_anywhere_in_a_pod_are_reported():
