@@ -16,7 +16,7 @@ DIFF_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 
 
 @dataclass(slots=True)
-class Change:
+class ChangeOnHosts:
     """A change, and the hosts that share it."""
 
     result: Result
@@ -37,21 +37,21 @@ def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool)
                 yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())
 
 
-def grouped(report: Report, *, diffs: bool) -> dict[str, list[Change]]:
+def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
     """The changes by stage, in the order in which they were made. Without `diffs`, those that differ only there are
     one."""
-    stages: dict[str, dict[Result, Change]] = {}
+    stages: dict[str, dict[Result, ChangeOnHosts]] = {}
     for name, host in report.hosts.items():
         for stage in host.stages:
             for result in stage.results:
                 if result.status in CHANGES:
                     changes = stages.setdefault(stage.stage, {})
                     shown = result if diffs else replace(result, diff="")
-                    changes.setdefault(shown, Change(shown)).hosts.append(name)
+                    changes.setdefault(shown, ChangeOnHosts(shown)).hosts.append(name)
     return {stage: list(changes.values()) for stage, changes in stages.items()}
 
 
-def _headline(change: Change, width: int) -> str:
+def _headline(change: ChangeOnHosts, width: int) -> str:
     result = change.result
     message = f": {result.message.splitlines()[0].strip()}" if result.message else ""
     text = f"{result.resource}{message}"

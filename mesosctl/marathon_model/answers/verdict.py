@@ -102,7 +102,7 @@ class Finding(msgspec.Struct, frozen=True, omit_defaults=True, rename="camel"):
     """Of `locked`: the ids of the deployments in the way."""
 
 
-class Difference(msgspec.Struct, frozen=True, omit_defaults=True):
+class GainedAndLost(msgspec.Struct, frozen=True, omit_defaults=True):
     gained: tuple[str, ...] = ()
     lost: tuple[str, ...] = ()
 
@@ -123,15 +123,15 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     instances_after: int = 0
     restarts: int = 0
     """Instances that will be replaced by new ones."""
-    urls: Difference = Difference()
+    urls: GainedAndLost = GainedAndLost()
     """At the ingress: `https://shop.example.com/api`."""
-    ports: Difference = Difference()
+    ports: GainedAndLost = GainedAndLost()
     """Service ports of the ingress: `10001`."""
-    names: Difference = Difference()
+    names: GainedAndLost = GainedAndLost()
     """`web.shop.marathon.mesos`."""
-    vips: Difference = Difference()
+    vips: GainedAndLost = GainedAndLost()
     """`shopdb.marathon.l4lb.thisdcos.directory:5432`."""
-    volumes: Difference = Difference()
+    volumes: GainedAndLost = GainedAndLost()
     """Persistent volumes, by name: `gained` are created, and `lost` are released with their data."""
     without_effect: tuple[str, ...] = ()
     """Fields and labels that will have no effect. Each also has a mistake or a warning, which says why."""
