@@ -27,7 +27,7 @@ from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
 from mesosctl.model.distribution import Platform
 
-DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "tzdata")
+DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "regex", "tzdata")
 """Packages that the runtime imports."""
 ARCHITECTURES = ("x86_64", "aarch64")
 """Those for which all of them are published as wheels."""

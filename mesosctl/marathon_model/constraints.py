@@ -8,9 +8,9 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable
-from functools import lru_cache
 
 from mesosctl.marathon_model.app import Constraint
+from mesosctl.patterns import MatchOutcome, match_whole
 
 _NUMBER = re.compile(r"-?[0-9]{1,15}(\.[0-9]+)?")
 
@@ -26,9 +26,9 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
     value = constraint.value or ""
     match constraint.operator:
         case "LIKE":
-            return _pattern(value).fullmatch(here) is not None
+            return match_whole(value, here) is MatchOutcome.MATCH
         case "UNLIKE":
-            return _pattern(value).fullmatch(here) is None
+            return match_whole(value, here) is MatchOutcome.MISMATCH
         case "IS":
             return here == value or _same_number(here, value)
         case "CLUSTER" if value:
@@ -44,6 +44,13 @@ def allows(constraint: Constraint, here: str | None, placed: Iterable[str | None
     return _evenly(here, others, int(value or 1))
 
 
+def is_undecided(constraint: Constraint, here: str | None) -> bool:
+    """Whether the constraint's regular expression takes too long for this value, which then does not satisfy it."""
+    if here is None or constraint.operator not in ("LIKE", "UNLIKE"):
+        return False
+    return match_whole(constraint.value or "", here) is MatchOutcome.UNDECIDED
+
+
 def _same_number(one: str, other: str) -> bool:
     """Mesos reads the attribute `version:1.10` as the number 1.1, and keeps three decimals."""
     if not (_NUMBER.fullmatch(one) and _NUMBER.fullmatch(other)):
@@ -57,8 +64,3 @@ def _evenly(here: str, others: Counter[str | None], groups: int) -> bool:
     if not others[here]:
         return True
     return len(known) >= groups and others[here] == min(known)
-
-
-@lru_cache(maxsize=1024)
-def _pattern(text: str) -> re.Pattern[str]:
-    return re.compile(text)

@@ -28,6 +28,7 @@ from mesosctl.marathon_model.app import (
 from mesosctl.marathon_model.errors import Violation
 from mesosctl.marathon_model.group import ROOT, Group, RunSpec, cycle, run_specs, walk, well_formed
 from mesosctl.marathon_model.pod import Pod, PodConstraint
+from mesosctl.patterns import PatternError, check_pattern
 
 MAX_INT = 2**31 - 1
 LARGEST_AMOUNT = 2**53
@@ -180,9 +181,9 @@ def _expression(value: str | None, path: str) -> Iterator[Violation]:
         yield Violation(path, "A regular expression value must be provided")
         return
     try:
-        re.compile(value)
-    except re.error:
-        yield Violation(path, f"'{value}' is not a valid regular expression")
+        check_pattern(value)
+    except PatternError as error:
+        yield Violation(path, f"'{value}' is not a valid regular expression: {error}")
 
 
 def _strategies(app: App) -> Iterator[Violation]:
@@ -346,6 +347,8 @@ def persistent_violations(volume: PersistentVolume, path: str) -> Iterator[Viola
     for i, constraint in enumerate(volume.constraints):
         if constraint.fieldName != "path" or constraint.operator not in ("LIKE", "UNLIKE") or not constraint.value:
             yield Violation(f"{path}/constraints({i})", "only path with LIKE or UNLIKE and a value is supported")
+        else:
+            yield from _expression(constraint.value, f"{path}/constraints({i})")
 
 
 def port_violation(port: int | None, path: str) -> Iterator[Violation]:

@@ -47,7 +47,7 @@ def imported(folder: Path) -> set[str]:
 
 def test_the_runtime_imports_nothing_of_the_toolkit_nor_the_toolkit_of_it() -> None:
     own = {name for name in imported(PACKAGE / "runtime") if name.split(".")[0] == "mesosctl"}
-    assert {name.split(".")[1] for name in own} <= {"runtime", "logins", "marathon_model"}
+    assert {name.split(".")[1] for name in own} <= {"runtime", "limits", "logins", "marathon_model", "patterns"}
     for folder in PACKAGE.iterdir():
         if folder.is_dir() and folder.name != "runtime":
             assert {name for name in imported(folder) if name.startswith("mesosctl.runtime")} == set(), folder.name

@@ -7,12 +7,9 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import given
-from hypothesis import strategies as st
 
 from mesosctl.runtime.master.allocator import compiled
 from mesosctl.runtime.master.allocator.constraints import excludes
-from mesosctl.runtime.master.allocator.regex import Regex
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import OfferConstraints
@@ -29,45 +26,26 @@ AGENT = msgspec.convert(
     },
     AgentInfo,
 )
-EXPRESSIONS = st.recursive(
-    st.sampled_from(
-        ["a", "b", ".", "[ab]", "[^]a]", r"[\]a-]", r"\d", r"\w", r"\x61", r"\142", r"\-", "{", "^", r"\A", "$", ""]
-    ),
-    lambda parts: st.one_of(
-        st.tuples(parts, parts).map("".join),
-        st.tuples(parts, parts).map(lambda pair: f"({pair[0]}|{pair[1]})"),
-        st.tuples(parts, st.sampled_from(["*", "+", "?", "{0,2}", "{2}", "*?"])).map(lambda x: f"(?:{x[0]}){x[1]}"),
-    ),
-    max_leaves=5,
-)
-
-
-@given(EXPRESSIONS, st.text("ab1-", max_size=6))
-def test_expressions_mean_what_they_mean_elsewhere(expression: str, text: str) -> None:
-    assert Regex(expression, 10_000).matches(text) == bool(re.fullmatch(expression, text))
-
-
-def test_an_expression_that_others_take_for_ever_over() -> None:
-    assert not Regex("(a*)*b", 100).matches("a" * 2000)
-    assert Regex("(((){1000}){1000}){1000}", 100).matches("")
 
 
 @pytest.mark.parametrize(
     ("expression", "problem"),
     [
         ("(", "Failed to construct regex from pattern '('"),
-        (r"(a)\1", r"Failed to construct regex from pattern '(a)\1': invalid perl operator"),
-        (r"a\b", r"Failed to construct regex from pattern 'a\b': invalid perl operator"),
-        ("a{2}+", "Failed to construct regex from pattern 'a{2}+': invalid perl operator"),
-        ("(?i:a)", "Failed to construct regex from pattern '(?i:a)': invalid perl operator"),
-        ("a(?=b)", "Failed to construct regex from pattern 'a(?=b)': invalid perl operator"),
-        ("a{1001}", "Failed to construct regex from pattern 'a{1001}': bad repetition operator"),
+        ("a{99999999999}", "Failed to construct regex from pattern 'a{99999999999}'"),
+        ("((){1000}){1000}", "its repetitions add more than 2000 parts"),
         ("a{99}b{99}", "Regex 'a{99}b{99}' is too complex: program size is larger than maximum of 100 allowed"),
     ],
 )
-def test_expressions_that_are_refused(expression: str, problem: str) -> None:
+def test_an_invalid_or_large_expression_is_refused(expression: str, problem: str) -> None:
     with pytest.raises(ValueError, match=re.escape(problem)):
-        Regex(expression, 100)
+        compiled(constraints([constraint("rack", "text_matches", expression)]), 100)
+
+
+@pytest.mark.parametrize("predicate", ["text_matches", "text_not_matches"])
+def test_a_match_that_runs_out_of_time_excludes_the_agent(predicate: str) -> None:
+    slow = compiled(constraints([constraint("HOSTNAME", predicate, "(a|aa)+$")]), 100)
+    assert excludes(slow, "r", AgentInfo(hostname="a" * 60 + "b"))
 
 
 def constraint(name: str, predicate: str, value: str | None = None) -> dict[str, Any]:

@@ -10,7 +10,6 @@ docs/persistent-volumes.md.
 
 from __future__ import annotations
 
-import re
 import uuid
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from random import Random
@@ -25,6 +24,7 @@ from mesosctl.marathon_model import (
     Pod,
     RunSpec,
     Violation,
+    allows,
     reservation_violation,
     run_specs,
 )
@@ -130,6 +130,8 @@ class ResourcePool:
         parts = list(self._parts)
         used: dict[int, list[int]] = {}
         order = self._of("ports", roles)
+        if len(asked) > sum(len(left) for index in order if isinstance(left := parts[index].left, Ranges)):
+            return None
         for port in fixed:
             if not _take(parts, order, port, used):
                 return None
@@ -165,7 +167,7 @@ def _path_fits(resource: Resource, constraints: Iterable[Constraint]) -> bool:
     source = resource.disk.source if resource.disk else None
     at = (source.path or source.mount) if source else None
     root = (at.root if at else None) or ""
-    return all((re.fullmatch(each.value or "", root) is not None) is (each.operator == "LIKE") for each in constraints)
+    return all(allows(constraint, root, ()) for constraint in constraints)
 
 
 def _reserved_to(resource: Resource) -> str:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from mesosctl.runtime.master.allocator.regex import Regex
+from mesosctl.patterns import MatchOutcome, PatternError, check_pattern, match_whole, pattern_size
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.scheduler import AttributeConstraint, OfferConstraints
@@ -95,11 +95,22 @@ def _predicate(predicate: AttributeConstraint.Predicate, regex_size: int) -> Cal
     if differs := predicate.text_not_equals:
         return _of_text(lambda text: text != differs.value, without=True)
     if matches := predicate.text_matches:
-        return _of_text(Regex(matches.regex, regex_size).matches, without=False)
+        return _of_text(_regex_test(matches.regex, MatchOutcome.MATCH, regex_size), without=False)
     if differs_from := predicate.text_not_matches:
-        regex = Regex(differs_from.regex, regex_size)
-        return _of_text(lambda text: not regex.matches(text), without=True)
+        return _of_text(_regex_test(differs_from.regex, MatchOutcome.MISMATCH, regex_size), without=True)
     raise ValueError("Unknown predicate type")
+
+
+def _regex_test(pattern: str, wanted: MatchOutcome, regex_size: int) -> Callable[[str], bool]:
+    try:
+        if pattern_size(pattern).atoms > regex_size:
+            raise ValueError(
+                f"Regex '{pattern}' is too complex: program size is larger than maximum of {regex_size} allowed"
+            )
+        check_pattern(pattern)
+    except PatternError as error:
+        raise ValueError(f"Failed to construct regex from pattern '{pattern}': {error}") from None
+    return lambda text: match_whole(pattern, text) is wanted
 
 
 def _of_text(holds: Callable[[str], bool], *, without: bool) -> Callable[[_Value], bool]:
