@@ -10,6 +10,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Literal
 
+from mesosctl.limits import InputLimit, LimitUnit
+
 Kind = Literal["app", "pod", "group"]
 
 
@@ -193,3 +195,145 @@ GROUP: Table = {
 }
 
 TABLES: dict[Kind, Table] = {"app": APP, "pod": POD, "group": GROUP}
+
+
+# Limits. `validation_limits` applies them, and docs/reference/limits.md is generated from them.
+
+INSTANCES = InputLimit("instances", 10_000, LimitUnit.INSTANCES, "Instances of an app or a pod.")
+PORTS = InputLimit("ports", 256, LimitUnit.ITEMS, "Ports of an app, or of all containers of a pod.")
+CONTAINERS = InputLimit("containers", 32, LimitUnit.ITEMS, "Containers of a pod.")
+HEALTH_CHECKS = InputLimit("health_checks", 16, LimitUnit.ITEMS, "Health checks of an app.")
+CHECK_TIMEOUT = InputLimit("check_timeout", 600, LimitUnit.SECONDS, "Timeout of an app's health or readiness check.")
+CONSTRAINTS = InputLimit("constraints", 32, LimitUnit.ITEMS, "Constraints of a definition, or of a volume.")
+VOLUMES = InputLimit("volumes", 100, LimitUnit.ITEMS, "Volumes, or mounts of a container.")
+FETCHES = InputLimit("fetches", 100, LimitUnit.ITEMS, "Files that a task fetches.")
+VARIABLES = InputLimit("variables", 2000, LimitUnit.ITEMS, "Variables in one place.")
+LIST_LENGTH = InputLimit("list_length", 1000, LimitUnit.ITEMS, "Labels, arguments, dependencies and every other list.")
+NAME_LENGTH = InputLimit("name_length", 1024, LimitUnit.CHARACTERS, "A name, also that of a label or a variable.")
+PATH_LENGTH = InputLimit("path_length", 4096, LimitUnit.CHARACTERS, "A path or a URL.")
+PATTERN_LENGTH = InputLimit("pattern_length", 4096, LimitUnit.CHARACTERS, "The value of a constraint.")
+TEXT_LENGTH = InputLimit("text_length", 2**17, LimitUnit.CHARACTERS, "A command, an argument or a value.")
+
+DEFINITION_SIZE = InputLimit("definition_size", 2**20, LimitUnit.BYTES, "An app, a pod or a job, as JSON.")
+VOLUME_NAME = InputLimit(
+    "volume_name",
+    218,
+    LimitUnit.BYTES,
+    "The id and the name of a persistent volume together. With a UUID they name its directory.",
+    is_fixed=True,
+)
+TOTAL_APPS = InputLimit("total_apps", 20_000, LimitUnit.ITEMS, "All apps and pods.")
+TOTAL_GROUPS = InputLimit("total_groups", 20_000, LimitUnit.ITEMS, "All groups.")
+TOTAL_INSTANCES = InputLimit("total_instances", 100_000, LimitUnit.INSTANCES, "Instances of all apps and pods.")
+TOTAL_DEPENDENCIES = InputLimit(
+    "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
+)
+TOTAL_JOBS = InputLimit("total_jobs", 5000, LimitUnit.ITEMS, "All jobs.")
+TOTAL_SECRETS = InputLimit("total_secrets", 5000, LimitUnit.ITEMS, "All secrets.")
+
+LimitTable = dict[InputLimit, str]
+"""The paths that each limit applies to, in a definition as it is stored. The unit says whether a limit is for the
+entries of a list or for each text in it. Names that the user chooses (`*`) have `NAME_LENGTH`."""
+
+
+def _below(parent: str, names: str) -> str:
+    return " ".join(f"{parent}.{name}" for name in names.split())
+
+
+_APP_LIMITS: LimitTable = {
+    INSTANCES: "instances",
+    PORTS: "portDefinitions container.portMappings",
+    HEALTH_CHECKS: "healthChecks readinessChecks",
+    CHECK_TIMEOUT: "healthChecks.timeoutSeconds readinessChecks.timeoutSeconds",
+    CONSTRAINTS: "constraints container.volumes.persistent.constraints",
+    VOLUMES: "container.volumes",
+    FETCHES: "fetch",
+    VARIABLES: "env",
+    LIST_LENGTH: "acceptedResourceRoles args check.exec.command.argv dependencies labels networks networks.labels "
+    "portDefinitions.labels readinessChecks.httpStatusCodesForReady secrets "
+    + _below("container", "appc.labels docker.parameters portMappings.labels portMappings.networkNames")
+    + " container.volumes.external.options",
+    NAME_LENGTH: "id user acceptedResourceRoles constraints.fieldName dependencies env.*.secret networks.name "
+    "portDefinitions.name readinessChecks.name readinessChecks.portName secrets.*.source "
+    + _below(
+        "container",
+        "appc.id appc.image docker.image docker.parameters.key docker.pullConfig.secret docker.credential.principal "
+        "docker.credential.secret portMappings.name portMappings.networkNames volumes.secret volumes.external.name "
+        "volumes.external.provider volumes.persistent.constraints.fieldName",
+    ),
+    PATH_LENGTH: "executor check.http.path fetch.uri fetch.destPath healthChecks.path readinessChecks.path "
+    "container.volumes.containerPath container.volumes.hostPath",
+    PATTERN_LENGTH: "constraints.value container.volumes.persistent.constraints.value",
+    TEXT_LENGTH: "cmd args env.* labels.* check.exec.command.shell check.exec.command.argv healthChecks.command.value "
+    "networks.labels.* portDefinitions.labels.* "
+    + _below("container", "appc.labels.* docker.parameters.value portMappings.labels.* volumes.external.options.*"),
+}
+
+_POD_LIMITS: LimitTable = {
+    INSTANCES: "scaling.instances",
+    PORTS: "containers.endpoints",
+    CONTAINERS: "containers",
+    CONSTRAINTS: "scheduling.placement.constraints volumes.persistent.constraints",
+    VOLUMES: "volumes containers.volumeMounts",
+    FETCHES: "containers.artifacts",
+    VARIABLES: "environment containers.environment",
+    LIST_LENGTH: "labels networks networks.labels secrets scheduling.placement.acceptedResourceRoles "
+    + _below(
+        "containers",
+        "labels endpoints.labels endpoints.networkNames endpoints.protocol exec.command.argv "
+        "healthCheck.exec.command.argv image.labels",
+    ),
+    NAME_LENGTH: "id user environment.*.secret networks.name secrets.*.source volumes.name volumes.secret "
+    "volumes.persistent.constraints.fieldName scheduling.placement.acceptedResourceRoles "
+    "scheduling.placement.constraints.fieldName "
+    + _below(
+        "containers",
+        "name user environment.*.secret endpoints.name endpoints.networkNames endpoints.protocol image.id "
+        "image.pullConfig.secret healthCheck.http.endpoint healthCheck.tcp.endpoint volumeMounts.name",
+    ),
+    PATH_LENGTH: "volumes.host "
+    + _below(
+        "containers",
+        "artifacts.uri artifacts.destPath healthCheck.http.path healthCheck.tcp.path volumeMounts.mountPath",
+    ),
+    PATTERN_LENGTH: "scheduling.placement.constraints.value volumes.persistent.constraints.value",
+    TEXT_LENGTH: "environment.* labels.* networks.labels.* "
+    + _below(
+        "containers",
+        "environment.* labels.* endpoints.labels.* image.labels.* exec.command.shell exec.command.argv "
+        "healthCheck.exec.command.shell healthCheck.exec.command.argv",
+    ),
+}
+
+_JOB_LIMITS: LimitTable = {
+    CONSTRAINTS: "run.placement.constraints",
+    VOLUMES: "run.volumes",
+    FETCHES: "run.artifacts",
+    VARIABLES: "run.env",
+    LIST_LENGTH: "labels schedules " + _below("run", "args docker.parameters networks networks.labels secrets"),
+    NAME_LENGTH: "id schedules.id schedules.cron schedules.timezone "
+    + _below(
+        "run",
+        "user docker.image docker.parameters.key env.*.secret networks.name placement.constraints.attribute "
+        "secrets.*.source ucr.image.id volumes.secret",
+    ),
+    PATH_LENGTH: _below("run", "artifacts.uri artifacts.destPath volumes.containerPath volumes.hostPath"),
+    PATTERN_LENGTH: "run.placement.constraints.value",
+    TEXT_LENGTH: "description labels.* " + _below("run", "cmd args env.* docker.parameters.value networks.labels.*"),
+}
+
+_GROUP_LIMITS: LimitTable = {LIST_LENGTH: "dependencies", NAME_LENGTH: "id dependencies"}
+"""The contents of a group count towards the totals."""
+
+LIMIT_TABLES: dict[str, LimitTable] = {
+    "app": _APP_LIMITS,
+    "pod": _POD_LIMITS,
+    "group": _GROUP_LIMITS,
+    "job": _JOB_LIMITS,
+}
+
+MARATHON_LIMITS: tuple[InputLimit, ...] = (
+    *dict.fromkeys(limit for table in LIMIT_TABLES.values() for limit in table),
+    *(DEFINITION_SIZE, VOLUME_NAME),
+    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_JOBS, TOTAL_SECRETS),
+)

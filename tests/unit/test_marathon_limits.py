@@ -44,7 +44,11 @@ def test_an_app_that_cannot_be_stored_is_refused(method: str, path: str, body: A
         assert (await api("GET", "/v2/deployments")).json == []
         assert (await api("POST", "/v2/apps", {**LARGE, "labels": {}})).status == 201
 
-    api_test(check)()
+    async def with_raised_limits() -> None:
+        async with serving("--limits", "text_length=3000000,definition_size=3000000") as api:
+            await check(api)
+
+    asyncio.run(with_raised_limits())
 
 
 @pytest.mark.parametrize("leads", [True, False])

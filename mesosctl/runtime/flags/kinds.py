@@ -6,11 +6,12 @@ A type parses a text (ValueError has Mesos' message) and formats the value as `/
 from __future__ import annotations
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Generic, TypeVar
 
 import msgspec
 
+from mesosctl.limits import InputLimit, Limits, parse_limits
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.codec import decode, encode
@@ -140,6 +141,11 @@ def choice(*words: str) -> FlagKind[str]:
         return text
 
     return FlagKind(read, str)
+
+
+def limits_of(known: Collection[InputLimit]) -> FlagKind[Limits]:
+    """New values for some of these limits: `instances=20000,ports=500`."""
+    return FlagKind(lambda text: parse_limits(text, known), str)
 
 
 TEXT: FlagKind[str] = FlagKind(str, str)

@@ -11,6 +11,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
+from mesosctl.limits import Limits
+from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.runtime.flags.base import (
     ZK_LOGINS,
     Declaration,
@@ -23,7 +25,7 @@ from mesosctl.runtime.flags.base import (
     required,
     unsupported,
 )
-from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice
+from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, limits_of
 
 ENVIRONMENT_PREFIX = "MARATHON_"
 _FOREIGN_PREFIX = "MARATHON_APP_"
@@ -279,6 +281,9 @@ class MarathonFlags(Flags):
     leader_proxy_read_timeout: int = flag(INTEGER, "10000", "How long to wait for the leader's response.")
     leader_proxy_ssl_ignore_hostname: bool = flag(
         SWITCH, "false", "Accept a leader's certificate even if its host name does not match."
+    )
+    limits: Limits = flag(
+        limits_of(MARATHON_LIMITS), "", "Limits on definitions to change, such as instances=20000,ports=500."
     )
     local_port_max: int = flag(INTEGER, "20000", "Highest service port that is assigned.")
     local_port_min: int = flag(INTEGER, "10000", "Lowest service port that is assigned.")

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from mesosctl.limits import Limits
 from mesosctl.marathon_model import Setup
 from mesosctl.runtime import needed_images
 from mesosctl.runtime.marathon.core.task_users import TaskUsers
@@ -62,6 +63,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The first service port that is assigned."""
     local_port_max: int = 20000
     """One more than the last."""
+    limits: Limits = Limits()
 
     @property
     def task_users(self) -> TaskUsers:
@@ -99,6 +101,7 @@ def options(flags: MarathonFlags) -> Options:
         draining_seconds=flags.draining_seconds,
         local_port_min=flags.local_port_min,
         local_port_max=flags.local_port_max,
+        limits=flags.limits,
     )
 
 

@@ -16,8 +16,10 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App
+from mesosctl.marathon_model import App, ValidationError
+from mesosctl.marathon_model.field_table import TOTAL_JOBS
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec, job_app
+from mesosctl.marathon_model.validation_limits import excess, room_for_one_more
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
@@ -152,10 +154,20 @@ class JobRunner:
             return "no agent has made an offer"
         return obstacle(entry.app, list(entry.declined.values()), (), self._matcher.roles(entry.app)).message
 
+    def check(self, job: JobSpec) -> None:
+        """Raises ValidationError if the job is over a limit, or too large to be stored."""
+        stored, limits = self.get(job.id), self._options.limits
+        violations = excess(job, limits, stored)
+        if stored is None:
+            violations += room_for_one_more(TOTAL_JOBS, len(self._entries), limits)
+        if violations:
+            raise ValidationError(*violations)
+        self._effects.check((JobChanged(job.id, job),))
+
     def put(self, job: JobSpec) -> None:
-        """Create or replace an admitted job. Its tasks keep running. Raises ValidationError if it is too large."""
+        """Create or replace an admitted job. Its tasks keep running. Raises as `check` does."""
+        self.check(job)
         change = JobChanged(job.id, job)
-        self._effects.check((change,))
         old, app, now = self._entries.get(job.id), job_app(job), self._clock.now()
         if old:
             self._start_due(old)

@@ -1,0 +1,223 @@
+"""Applies the limits of `field_table` to definitions and to the tree of groups, in time linear in their size.
+
+Other checks may assume that a definition is within the limits, so these come first. What a stored definition already
+has is tolerated: an app that is over a limit can be changed and scaled down, but cannot grow further.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cache
+from itertools import islice
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.limits import InputLimit, Limits, LimitUnit
+from mesosctl.marathon_model import field_table
+from mesosctl.marathon_model.app import App
+from mesosctl.marathon_model.errors import Violation
+from mesosctl.marathon_model.group import Group, RunSpec, parent, run_specs, walk
+from mesosctl.marathon_model.job import JobSpec
+from mesosctl.marathon_model.pod import Pod
+
+Limited = App | Pod | Group | JobSpec
+
+_KINDS: dict[type, str] = {App: "app", Pod: "pod", Group: "group", JobSpec: "job"}
+_MOST_REPORTED = 10
+_SHOWN_CHARACTERS = 80
+
+
+class _Overrun(NamedTuple):
+    limit: InputLimit
+    amount: int
+    place: str
+    """In Marathon's notation: `/healthChecks(0)/path`."""
+    field: str
+    """The same for every item of a list, to compare two definitions."""
+
+
+def excess(new: Limited, limits: Limits, old: Limited | None = None) -> list[Violation]:
+    """Where a definition is over a limit, and larger than the stored one. Of a group, only its own fields."""
+    if next(_overruns(new, limits), None) is None:
+        return []
+    tolerated: dict[tuple[InputLimit, str], int] = {}
+    for overrun in _overruns(old, limits) if old else ():
+        key = overrun.limit, overrun.field
+        tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
+    grown = (over for over in _overruns(new, limits) if over.amount > tolerated.get((over.limit, over.field), 0))
+    return [Violation(over.place, limits.refusal(over.limit, over.amount)) for over in islice(grown, _MOST_REPORTED)]
+
+
+def tree_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
+    """The same for a change of the tree: for its totals, and for each app, pod and group that has changed."""
+    if new is old:
+        return []
+    return _total_excess(old, new, limits) or list(islice(_changed_excess(old, new, limits), _MOST_REPORTED))
+
+
+def room_for_one_more(limit: InputLimit, count: int, limits: Limits) -> list[Violation]:
+    """The violation, if any, of adding a job or a secret to `count` others."""
+    return [_total_violation(limit, count + 1, limits)] if count >= limits.of(limit) else []
+
+
+def overlong_volumes(spec: RunSpec) -> list[Violation]:
+    """The persistent volumes that no agent can create."""
+    limit = field_table.VOLUME_NAME
+    overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
+    return [Violation(size.place, Limits().refusal(limit, size.amount)) for size in overlong]
+
+
+# One definition.
+
+
+@dataclass
+class _LimitedField:
+    path: str = ""
+    entries: InputLimit | None = None
+    value: InputLimit | None = None
+    """For a number or a text, also in a list."""
+    children: dict[str, _LimitedField] = field(default_factory=dict)
+
+
+@cache
+def _limited_fields(kind: str) -> _LimitedField:
+    """The table as a tree."""
+    root = _LimitedField()
+    for limit, paths in field_table.LIMIT_TABLES[kind].items():
+        for path in paths.split():
+            node = root
+            for name in path.split("."):
+                node = node.children.setdefault(name, _LimitedField(f"{node.path}/{name}"))
+            if limit.unit is LimitUnit.ITEMS:
+                node.entries = limit
+            else:
+                node.value = limit
+    return root
+
+
+def _overruns(item: Limited, limits: Limits) -> Iterator[_Overrun]:
+    yield from _field_overruns(item, _limited_fields(_KINDS[type(item)]), "", limits)
+    yield from (size for size in _combined_sizes(item) if size.amount > limits.of(size.limit))
+
+
+def _field_overruns(value: object, node: _LimitedField, place: str, limits: Limits) -> Iterator[_Overrun]:
+    if isinstance(value, msgspec.Struct):
+        for name, child in node.children.items():
+            if content := getattr(value, name):
+                yield from _field_overruns(content, child, f"{place}/{name}", limits)
+    elif isinstance(value, tuple | dict):
+        yield from _over(node.entries, len(value), place, node, limits)
+        yield from _entry_overruns(value, node, place, limits)
+    elif isinstance(value, str):
+        yield from _over(node.value, len(value), place, node, limits)
+    elif isinstance(value, int):
+        yield from _over(node.value, value, place, node, limits)
+
+
+def _entry_overruns(
+    entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: Limits
+) -> Iterator[_Overrun]:
+    if isinstance(entries, tuple):
+        for index, item in enumerate(entries):
+            yield from _field_overruns(item, node, f"{place}({index})", limits)
+        return
+    for name, item in entries.items():
+        named = f"{place}({name[:_SHOWN_CHARACTERS]})"
+        yield from _over(field_table.NAME_LENGTH, len(name), named, node, limits)
+        yield from _field_overruns(item, node.children["*"], named, limits)
+
+
+def _over(limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: Limits) -> list[_Overrun]:
+    return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.of(limit) else []
+
+
+def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
+    """The sizes that several fields make up together, whether or not they are over their limits."""
+    if isinstance(item, Group):
+        return
+    yield _Overrun(field_table.DEFINITION_SIZE, _definition_size(item), "/", "/")
+    if isinstance(item, Pod):
+        yield _Overrun(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
+    if not isinstance(item, JobSpec):
+        yield from _volume_names(item)
+
+
+def _definition_size(item: RunSpec | JobSpec) -> int:
+    """Without what scaling changes, so that a definition at or over the limit can still be scaled."""
+    if isinstance(item, App):
+        item = msgspec.structs.replace(item, instances=0, version="", versionInfo=None)
+    elif isinstance(item, Pod):
+        item = msgspec.structs.replace(item, scaling=None, version="", versionInfo=None)
+    return len(msgspec.json.encode(item))
+
+
+def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
+    if isinstance(spec, Pod):
+        names = {f"/volumes({i})/name": volume.name for i, volume in enumerate(spec.volumes) if volume.persistent}
+    else:
+        names = {
+            f"/container/volumes({i})/containerPath": volume.containerPath
+            for i, volume in enumerate(spec.volumes)
+            if volume.persistent
+        }
+    for place, name in names.items():
+        yield _Overrun(field_table.VOLUME_NAME, len(f"{spec.id}{name}".encode(errors="replace")), place, "/volumes")
+
+
+# The tree.
+
+
+def _changed_excess(old: Group, new: Group, limits: Limits) -> Iterator[Violation]:
+    if new is old:
+        return
+    if new.dependencies != old.dependencies or not old.version:
+        yield from _naming(new, excess(new, limits, old if old.version else None))
+    stored: Mapping[str, RunSpec] = {**old.apps, **old.pods}
+    for spec in (*new.apps.values(), *new.pods.values()):
+        if spec is not stored.get(spec.id):
+            yield from _naming(spec, excess(spec, limits, stored.get(spec.id)))
+    for id, group in new.groups.items():
+        yield from _changed_excess(old.groups.get(id) or Group(id), group, limits)
+
+
+def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Violation]:
+    return (Violation(wrong.path, f"in {item.id[:200]}: {wrong.message}") for wrong in violations)
+
+
+def _total_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
+    over = {limit: total for limit, total in _totals(new, limits).items() if total > limits.of(limit)}
+    before = _totals(old, limits) if over else {}
+    return [_total_violation(limit, total, limits) for limit, total in over.items() if total > before[limit]]
+
+
+def _total_violation(limit: InputLimit, total: int, limits: Limits) -> Violation:
+    return Violation("/", f"with this change Marathon {limits.refusal(limit, total)}")
+
+
+def _totals(root: Group, limits: Limits) -> dict[InputLimit, int]:
+    specs, groups = run_specs(root), list(walk(root))
+    most_instances = limits.of(field_table.INSTANCES)
+    return {
+        field_table.TOTAL_APPS: len(specs),
+        field_table.TOTAL_GROUPS: len(groups) - 1,
+        # One stored app with a million instances must not leave the others without room.
+        field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
+        field_table.TOTAL_DEPENDENCIES: _dependency_pairs(groups),
+    }
+
+
+def _dependency_pairs(groups: list[Group]) -> int:
+    """An upper bound that is computed without listing the pairs. `groups` has parents first."""
+    dependents: list[App | Group] = [group for group in groups if group.dependencies]
+    dependents += [app for group in groups for app in group.apps.values() if app.dependencies]
+    if not dependents:
+        return 0
+    members: Counter[str] = Counter()
+    for group in reversed(groups):
+        members[group.id] += len(group.apps) + len(group.pods)
+        if group is not groups[0]:
+            members[parent(group.id)] += members[group.id]
+    return sum(max(1, members[item.id]) * sum(max(1, members[id]) for id in item.dependencies) for item in dependents)
