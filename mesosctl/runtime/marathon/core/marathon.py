@@ -9,6 +9,7 @@ from __future__ import annotations
 import uuid
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from random import Random
+from typing import NamedTuple
 
 import msgspec
 
@@ -81,6 +82,13 @@ _OVERDUE_SECONDS = 30.0
 _AT_ONCE = 100
 """Instances of an app that are added or ended before other work gets its turn."""
 _replace = msgspec.structs.replace
+
+
+class PlannedUpdate(NamedTuple):
+    deployment: Deployment
+    overridden: tuple[str, ...]
+    """The ids of the running deployments that it replaces."""
+    changes: list[StateChange]
 
 
 class Marathon:
@@ -347,20 +355,23 @@ class Marathon:
 
     # Changes of the tree.
 
-    def _update(
+    def plan_update(
         self,
-        change: Callable[[Group], Group],
+        old: Group,
+        new: Group,
         *,
         force: bool,
         version: str | None = None,
         restart: Collection[str] = (),
         returned: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
-        by: str | None = None,
-    ) -> Deployment:
-        old, old_specs, now = self._root, self._specs, self._clock.now()
+    ) -> PlannedUpdate:
+        """What replacing one tree with another would do. Raises as `update_root` does, and changes nothing.
+
+        Every reason to refuse an update belongs here, because a dry run stops after this step.
+        """
         version = version or next_version(self._clock.now(), self._version)
-        new = assign_service_ports(old, change(old), self._options.local_port_min, self._options.local_port_max)
+        new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
         target = versioned(old, new, version, restart=restart, returned=returned)
         if violations := [*validate_group(target, old), *reservation_violations(old, target, self._options)]:
             raise ValidationError(*violations)
@@ -375,6 +386,25 @@ class Marathon:
         if deployment.steps:
             changes.append(DeploymentAdded(deployment))
         self._effects.check(changes)
+        return PlannedUpdate(deployment, locking, changes)
+
+    def _update(
+        self,
+        change: Callable[[Group], Group],
+        *,
+        force: bool,
+        version: str | None = None,
+        restart: Collection[str] = (),
+        returned: Collection[str] = (),
+        kills: Mapping[str, Iterable[str]] | None = None,
+        by: str | None = None,
+    ) -> Deployment:
+        old, old_specs, now = self._root, self._specs, self._clock.now()
+        version = version or next_version(self._clock.now(), self._version)
+        deployment, locking, changes = self.plan_update(
+            old, change(old), force=force, version=version, restart=restart, returned=returned, kills=kills
+        )
+        target = deployment.target
         history: list[tuple[str, HistoryEvent]] = []
         for overridden in filter(None, map(self._deployments.get, locking)):
             self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
