@@ -17,6 +17,7 @@ import msgspec
 
 from mesosctl.limits import InputLimit, Limits, LimitUnit
 from mesosctl.marathon_model import field_table
+from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
 from mesosctl.marathon_model.errors import Violation
 from mesosctl.marathon_model.group import Group, RunSpec, parent, run_specs, walk
@@ -48,7 +49,7 @@ def excess(new: Limited, limits: Limits, old: Limited | None = None) -> list[Vio
         key = overrun.limit, overrun.field
         tolerated[key] = max(overrun.amount, tolerated.get(key, 0))
     grown = (over for over in _overruns(new, limits) if over.amount > tolerated.get((over.limit, over.field), 0))
-    return [Violation(over.place, limits.refusal(over.limit, over.amount)) for over in islice(grown, _MOST_REPORTED)]
+    return [_violation(over, limits) for over in islice(grown, _MOST_REPORTED)]
 
 
 def tree_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
@@ -67,7 +68,11 @@ def overlong_volumes(spec: RunSpec) -> list[Violation]:
     """The persistent volumes that no agent can create."""
     limit = field_table.VOLUME_NAME
     overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
-    return [Violation(size.place, Limits().refusal(limit, size.amount)) for size in overlong]
+    return [_violation(size, Limits()) for size in overlong]
+
+
+def _violation(overrun: _Overrun, limits: Limits) -> Violation:
+    return Violation(overrun.place, limits.refusal(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
 
 
 # One definition.
@@ -176,7 +181,8 @@ def _changed_excess(old: Group, new: Group, limits: Limits) -> Iterator[Violatio
     if new.dependencies != old.dependencies or not old.version:
         yield from _naming(new, excess(new, limits, old if old.version else None))
     stored: Mapping[str, RunSpec] = {**old.apps, **old.pods}
-    for spec in (*new.apps.values(), *new.pods.values()):
+    specs: list[RunSpec] = [*new.apps.values(), *new.pods.values()]
+    for spec in specs:
         if spec is not stored.get(spec.id):
             yield from _naming(spec, excess(spec, limits, stored.get(spec.id)))
     for id, group in new.groups.items():
@@ -184,7 +190,8 @@ def _changed_excess(old: Group, new: Group, limits: Limits) -> Iterator[Violatio
 
 
 def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Violation]:
-    return (Violation(wrong.path, f"in {item.id[:200]}: {wrong.message}") for wrong in violations)
+    for violation in violations:
+        yield msgspec.structs.replace(violation, message=f"in {item.id}: {violation.message}", id=item.id)
 
 
 def _total_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
@@ -194,7 +201,7 @@ def _total_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
 
 
 def _total_violation(limit: InputLimit, total: int, limits: Limits) -> Violation:
-    return Violation("/", f"with this change Marathon {limits.refusal(limit, total)}")
+    return Violation("/", f"with this change Marathon {limits.refusal(limit, total)}", code=Code.OVER_LIMIT)
 
 
 def _totals(root: Group, limits: Limits) -> dict[InputLimit, int]:

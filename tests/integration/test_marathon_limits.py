@@ -12,6 +12,7 @@ from tests.integration.zookeeper import ZooKeeper
 
 APP = {"id": "/a", "cmd": "x", "instances": 0}
 LARGE = {**APP, "id": "/large", "labels": {"noise": random.Random(1).randbytes(1_200_000).hex()}}
+RAISED_LIMITS = ("--limits", "text_length=3000000,definition_size=3000000")
 
 
 @pytest.fixture
@@ -21,7 +22,7 @@ def marathon(zookeeper: ZooKeeper, tmp_path: Path) -> Marathon:
 
 
 def test_a_large_app_is_refused_and_the_next_is_stored(marathon: Marathon) -> None:
-    marathon.start()
+    marathon.start(*RAISED_LIMITS)
     try:
         marathon.until(lambda: marathon.get("/v2/apps").status == 200)
         refused = marathon.request("POST", "/v2/apps", LARGE)
@@ -33,7 +34,7 @@ def test_a_large_app_is_refused_and_the_next_is_stored(marathon: Marathon) -> No
 
 
 def test_marathon_ends_where_zookeeper_takes_less_than_its_flag_says(marathon: Marathon) -> None:
-    marathon.start("--zk_max_node_size", "5000000")
+    marathon.start("--zk_max_node_size", "5000000", *RAISED_LIMITS)
     try:
         marathon.until(lambda: marathon.get("/v2/apps").status == 200)
         with pytest.raises(ConnectionError):

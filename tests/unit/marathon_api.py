@@ -121,7 +121,7 @@ async def serving(
         posting = asyncio.create_task(context.callbacks.run([]))
         stack.callback(posting.cancel)
         effects = ApiEffects(writer, bus)
-        core = Marathon(Options(), LoopClock(), effects)
+        core = Marathon(Options(limits=loaded.limits), LoopClock(), effects)
         core.start(writer.archive.snapshot())
         core.connected()
         if leads:
