@@ -8,6 +8,9 @@ from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.proxy.url import environment
 
 TITLE = "socat"
+READS_LOGIN_FILE_SINCE = {"debian": 11, "ubuntu": 22}
+"""The first release with socat 1.7.4."""
+READS_LOGIN_FILE_SINCE_RHEL = 9
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -15,3 +18,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not (proxy.http or proxy.https) or not proxy.tools.git or not facts.package_manager:
         return []
     return [Packages(names=("socat",), manager=facts.package_manager, proxy=environment(cluster))]
+
+
+def may_be_old(facts: Facts) -> bool:
+    """Whether the host's system may come with a socat before 1.7.4, which cannot read a proxy's login from a file."""
+    release = facts.os_version.partition(".")[0]
+    since = READS_LOGIN_FILE_SINCE_RHEL if facts.family == "redhat" else READS_LOGIN_FILE_SINCE.get(facts.os_id)
+    return since is None or not release.isdigit() or int(release) < since

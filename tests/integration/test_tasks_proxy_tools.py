@@ -10,13 +10,13 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import assumed
+from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File
 from mesosctl.tasks.proxy import tools as proxy
@@ -102,7 +102,12 @@ class Bench:
 
 
 @pytest.fixture
-def bench(tmp_path: Path) -> Iterator[Bench]:
+def facts() -> Facts:
+    return assumed("debian")
+
+
+@pytest.fixture
+def bench(tmp_path: Path, facts: Facts) -> Iterator[Bench]:
     through, through_http = serve(demand=True)
     direct, direct_http = serve(demand=False)
     url = ProxyUrl("http", "127.0.0.1", through.port)
@@ -119,7 +124,7 @@ def bench(tmp_path: Path) -> Iterator[Bench]:
             no_proxy=NoProxy(hosts=("localhost",)),
         ),
     )
-    for resource in proxy.resources(cluster, cluster.hosts[0], assumed("debian")):
+    for resource in proxy.resources(cluster, cluster.hosts[0], facts):
         if isinstance(resource, File | Block) and resource.content:
             path = tmp_path / resource.path.lstrip("/")
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -184,6 +189,22 @@ def test_git_protocol(bench: Bench) -> None:
         "timeout", "3", git, "ls-remote", f"git://127.0.0.1:{bench.direct.port}/r.git", GIT_CONFIG_SYSTEM=settings
     )
     assert bench.proxy.seen == []
+
+
+@pytest.mark.parametrize("facts", [replace(assumed("redhat"), os_id="centos", os_version="7")], ids=["centos7"])
+def test_git_protocol_logs_in_with_a_socat_that_reads_no_file(bench: Bench, tmp_path: Path) -> None:
+    """CentOS 7 has socat 1.7.3.2. This machine's stands in for it, without the option that 1.7.4 added."""
+    socat, old = need("socat"), tmp_path / "old" / "socat"
+    old.parent.mkdir()
+    old.write_text(
+        "#!/bin/sh\n"
+        f"case $* in -hh) {socat} -hh | grep -v authorization-file; exit ;; *authorization-file*) exit 1 ;; esac\n"
+        f'exec {socat} "$@"\n'
+    )
+    old.chmod(0o755)
+    settings = {"GIT_CONFIG_SYSTEM": str(bench.files / "etc/gitconfig"), "PATH": f"{old.parent}:{os.environ['PATH']}"}
+    bench.run(need("git"), "ls-remote", f"git://{ELSEWHERE}/r.git", **settings)
+    bench.went_through(("CONNECT", f"{ELSEWHERE}:9418"))
 
 
 def test_apt(bench: Bench, tmp_path: Path) -> None:

@@ -10,9 +10,10 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, ProxyUrl, Role
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
+from mesosctl.tasks import socat
 from mesosctl.tasks.common import NoInput, User, bracketed, user_of
 from mesosctl.tasks.docker import restart as docker_restart
 from mesosctl.tasks.proxy import ca, no_proxy
@@ -102,6 +103,7 @@ class GitProxy(NamedTuple):
     hosts: tuple[str, ...]
     """Names and addresses that are reached directly."""
     domains: tuple[str, ...]
+    socat_may_be_old: bool
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -112,6 +114,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *_docker(cluster, host, facts),
         *_maven(cluster, facts),
         *_git(cluster),
+        *_gitproxy(cluster, socat_may_be_old=socat.may_be_old(facts)),
         *_packages(cluster, facts),
         *_sudo(cluster),
         *_strangers(cluster, facts),
@@ -297,19 +300,25 @@ def _git(cluster: Cluster) -> list[Resource]:
     if on:
         direct = tuple(dict.fromkeys([*no_proxy.exact(cluster), *proxy.no_proxy.domains]))
         config = render("etc/gitconfig", GitConfig(with_login(proxy, url), GITPROXY, direct))
-    return [
-        Block(path="/etc/gitconfig", name="proxy", content=config),
-        *_gitproxy(cluster, proxy.http or proxy.https if on else None),
-    ]
+    return [Block(path="/etc/gitconfig", name="proxy", content=config)]
 
 
-def _gitproxy(cluster: Cluster, url: ProxyUrl | None) -> list[Resource]:
-    if url is None:
-        return [FileReverted(path=GITPROXY), FileReverted(path=GITPROXY_LOGIN)]
+@once_per_cluster
+def _gitproxy(cluster: Cluster, *, socat_may_be_old: bool) -> list[Resource]:
     proxy = cluster.proxy
+    url = proxy.http or proxy.https
+    if url is None or not _on(cluster, proxy.tools.git):
+        return [FileReverted(path=GITPROXY), FileReverted(path=GITPROXY_LOGIN)]
     login_file = GITPROXY_LOGIN if proxy.username else ""
-    direct = no_proxy.exact(cluster), proxy.no_proxy.domains
-    script = render(GITPROXY[1:], GitProxy(bracketed(url.host), url.port, login_file, *direct))
+    settings = GitProxy(
+        host=bracketed(url.host),
+        port=url.port,
+        login_file=login_file,
+        hosts=no_proxy.exact(cluster),
+        domains=proxy.no_proxy.domains,
+        socat_may_be_old=socat_may_be_old,
+    )
+    script = render(GITPROXY[1:], settings)
     # socat sends the file as it is: a newline at its end would be part of the password. As /etc/gitconfig, it has to
     # be readable by whoever calls git.
     credentials: Resource = FileReverted(path=GITPROXY_LOGIN)
