@@ -11,7 +11,7 @@ import importlib
 import io
 import os
 import sys
-from collections.abc import Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import click
 
@@ -95,6 +95,15 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
 }
 COMMANDS = {name: command for group in GROUPS.values() for name, command in group.items()}
 
+EVERYDAY = {
+    "Set up a cluster": ("bootstrap", "proxy", "start-cluster"),
+    "Run apps": ("app", "job", "secret"),
+    "Look after it": ("status", "doctor", "plan", "verify"),
+    "Get started": ("init", "dev"),
+}
+"""The commands that `--help` lists. `--help-all` lists GROUPS."""
+LISTS_ALL = "mesosctl.lists_all"
+
 SYNONYMS = {"apply": "bootstrap", "start": "start-cluster", "stop": "stop-cluster"}
 """Names that users of similar tools type."""
 HINTS = {
@@ -139,19 +148,38 @@ class LazyGroup(click.Group):
         return super().resolve_command(ctx, args)
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        lists_all = ctx.meta.get(LISTS_ALL, False)
+        sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
         width = max(map(len, COMMANDS))
-        for task, commands in GROUPS.items():
-            with formatter.section(task):
-                formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
+        for title, names in sections.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), COMMANDS[name][1]) for name in names])
+        if not lists_all:
+            formatter.write_paragraph()
+            formatter.write_text(f"`mesosctl --help-all` lists all {len(COMMANDS)} commands: upgrade, backup, user …")
+
+
+def _print_all_commands(ctx: click.Context, param: click.Parameter, is_given: bool) -> None:
+    if is_given and not ctx.resilient_parsing:
+        ctx.meta[LISTS_ALL] = True
+        click.echo(ctx.get_help(), color=ctx.color)
+        ctx.exit()
 
 
 @click.group(cls=LazyGroup, context_settings={"help_option_names": ["-h", "--help"], "max_content_width": 100})
 @click.version_option(__version__, prog_name="mesosctl")
+@click.option(
+    "--help-all",
+    is_flag=True,
+    is_eager=True,
+    expose_value=False,
+    callback=_print_all_commands,
+    help="List all commands and exit.",
+)
 def root() -> None:
-    """Prepare Linux hosts and run a ZooKeeper, Mesos and Marathon cluster on them.
+    """Install and run ZooKeeper, Mesos and Marathon on Linux hosts, over SSH.
 
-    The inventory comes from the argument, from -i/--inventory, from MESOSCTL_INVENTORY, or is inventory.yaml in the
-    working directory.
+    Commands read ./inventory.yaml, or the file in -i or MESOSCTL_INVENTORY.
     """
 
 
@@ -165,6 +193,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
     collect_less_garbage()
     arguments = sys.argv[1:] if arguments is None else list(arguments)
+    if arguments in (["help", "--all"], ["help", "all"]):
+        arguments = ["--help-all"]
     if arguments[:1] in (["help"], ["version"]):
         arguments = [*arguments[1:], f"--{arguments[0]}"]
     for stream in (sys.stdout, sys.stderr):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib
 import json
 import os
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -93,6 +94,26 @@ def test_a_run_without_a_terminal_imports_no_rich(inventory: Path) -> None:
     )
     done = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, timeout=60)
     assert done.stdout.split() == ["False", "False"], done.stderr
+
+
+class TestHelp:
+    def listed(self, *arguments: str) -> list[str]:
+        return re.findall(r"^  ([a-z][a-z-]+)  ", run(*arguments).stdout, re.MULTILINE)
+
+    def test_it_fits_a_screen_and_says_how_to_see_more(self) -> None:
+        screen = run("--help", COLUMNS="80").stdout
+        assert len(screen.splitlines()) <= 40
+        assert "`mesosctl --help-all` lists all" in screen
+        assert self.listed("--help")[:3] == ["bootstrap", "proxy", "start-cluster"]
+
+    @pytest.mark.parametrize("arguments", [["--help-all"], ["help", "--all"]])
+    def test_all_commands_can_be_listed(self, arguments: list[str]) -> None:
+        assert self.listed(*arguments) == list(COMMANDS)
+
+    def test_unlisted_commands_are_completed_and_suggested(self) -> None:
+        done = run(COMP_WORDS="mesosctl u", COMP_CWORD="1", _MESOSCTL_COMPLETE="bash_complete")
+        assert done.stdout.replace("plain,", "").split() == ["undrain", "upgrade", "user", "unlock"]
+        assert "did you mean upgrade?" in run("upgrad").stderr
 
 
 class TestEndings:
