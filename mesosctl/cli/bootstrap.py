@@ -60,17 +60,41 @@ def bootstrap(
 ) -> ExitCode:
     """Install and configure all hosts as the inventory declares.
 
-    Shows what will change and asks first, unless --yes is given. Can be interrupted and run again at any time: only
-    what differs from the inventory is changed. In a running cluster, new services are started, and ZooKeeper servers
-    join and leave one at a time.
+    Validates the inventory, asks you to confirm unknown host keys, runs the preflight checks on new hosts, shows what
+    will change, and asks. With --yes it asks nothing, refuses unknown host keys, and leaves the preflight checks to
+    `mesosctl check`.
+
+    Can be interrupted and run again at any time: only what differs from the inventory is changed. In a running cluster,
+    new services are started, and ZooKeeper servers join and leave one at a time.
 
     If this changes the version of Mesos or ZooKeeper, a canary goes first, and `mesosctl rollback` can undo it.
 
     Hosts without internet get packages, tarballs and Docker images from a --bundle; see `mesosctl bundle create`.
     """
     session = Session(inventory, options, stages=STAGE_NAMES, bundle=bundle)
-    operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary)
+    is_interactive = not (yes or dry_run)
+    session.expect_question(answered=not is_interactive)
+    if is_interactive:
+        _trust_new_hosts(session)
+    operation = Bootstrap("plan" if dry_run else "bootstrap", use_canary=not no_canary, preflight=is_interactive)
     return _bootstrap(session, operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted)
+
+
+def _trust_new_hosts(session: Session) -> None:
+    """A key that has changed is never offered: the run refuses that host, and `hosts trust --replace` is the way."""
+    from mesosctl.cli import fingerprints
+    from mesosctl.operations.host_trust import hosts_without_keys, plan_trust
+
+    hosts = hosts_without_keys(session.cluster, session.limit.hosts)
+    if not hosts:
+        return
+    trust = plan_trust(session.cluster, hosts)
+    if trust.unconfirmed:
+        fingerprints.show(trust)
+        fingerprints.confirm(trust)
+        click.echo()
+    trust.apply()
+    session.reload()
 
 
 def _bootstrap(
@@ -83,7 +107,6 @@ def _bootstrap(
         if plan.pending and not (dry_run or yes):
             session.finish(plan.report)
 
-    session.expect_question(answered=yes or dry_run)
     done = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted, show=show)
     code = session.finish(done.report)
     if not done.outcome:

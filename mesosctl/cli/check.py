@@ -9,8 +9,8 @@ from __future__ import annotations
 
 import shutil
 import textwrap
-from collections.abc import Iterator, Sequence
-from dataclasses import asdict
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import asdict, replace
 from pathlib import Path
 
 import click
@@ -27,11 +27,9 @@ from mesosctl.cli.common import (
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, repair
-from mesosctl.operations import removals
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, repair
 from mesosctl.operations.base import StepsOperation
-from mesosctl.operations.workflow import steps_for
-from mesosctl.tasks.identity import servers
+from mesosctl.operations.preflight import check_hosts
 from mesosctl.text import host_list, plural
 
 COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeverity.ERROR: "red"}
@@ -71,21 +69,9 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     return ExitCode.OK if _passed(found) else ExitCode.FAILED
 
 
-def _look(session: Session) -> tuple[list[CheckResult], dict[str, Facts]]:
-    source = session.source
-    with session.run("check") as run:
-        run.gather(deep=True)
-        proxy.gather(run)
-        unchecked = run.facts_of([host for host in servers(session.cluster) if host.name not in run.report.hosts])
-        if source:
-            source.survey(run, steps_for(session.limit))
-        else:
-            removals.gather_packages(run)
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    found = findings(session.cluster, run.facts, failures, unchecked)
-    return [source.finding(each) for each in found] if source else found, run.facts
+def _look(session: Session) -> tuple[Sequence[CheckResult], Mapping[str, Facts]]:
+    checked = check_hosts(replace(session.context, action="check"))
+    return checked.results, checked.facts
 
 
 def _hosts(found: Sequence[CheckResult]) -> list[str]:

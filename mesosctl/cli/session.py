@@ -18,7 +18,7 @@ from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, RefusedError, UsageError
-from mesosctl.inventory.load import read
+from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Secret
 from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, Plan, R
@@ -48,15 +48,24 @@ class Session(Events):
     ) -> None:
         self.options = options
         self._is_named = False
+        self._stages = stages
+        self._bundle = bundle
         cluster = load(inventory) if isinstance(inventory, Path) else inventory
-        if bundle:
-            cluster = replace(cluster, bundle=bundle)
-        selected = parse(options.limit, cluster, stages).hosts
-        passwords = ask_passwords(options)
-        cluster = passwords.given_to(cluster, selected)
-        self.context = Context(
+        parse(options.limit, cluster, stages)  # a wrong --limit is reported before a password is typed
+        self.context = self._context_of(cluster, ask_passwords(options))
+
+    def reload(self) -> None:
+        """Read the inventory and the cluster's state again, without repeating warnings or questions."""
+        self.context = self._context_of(load_inventory(self.cluster.path), self.context.passwords)
+
+    def _context_of(self, cluster: Cluster, passwords: Passwords) -> Context:
+        options = self.options
+        if self._bundle:
+            cluster = replace(cluster, bundle=self._bundle)
+        cluster = passwords.given_to(cluster, parse(options.limit, cluster, self._stages).hosts)
+        return Context(
             cluster=cluster,
-            limit=parse(options.limit, cluster, stages),
+            limit=parse(options.limit, cluster, self._stages),
             options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
             events=self,
             passwords=passwords,

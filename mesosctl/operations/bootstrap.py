@@ -27,10 +27,16 @@ class BootstrapPlan(Plan):
 class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     action: str = "bootstrap"
     use_canary: bool = True
+    preflight: bool = False
+    """Whether new hosts must pass the preflight checks."""
     may_shrink = True
 
     def preconditions(self) -> Sequence[Precondition]:
-        return [data_intact]
+        if not self.preflight:
+            return [data_intact]
+        from mesosctl.operations.preflight import new_hosts_are_fit  # scripts start without importing the checks
+
+        return [data_intact, new_hosts_are_fit]
 
     def plan(self, context: Context) -> BootstrapPlan:
         proxy.warn(context, overrides=context.preview)
@@ -43,10 +49,14 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         if dropped := agent_logins.dropped_agents(context):
             context.events.say(f"The inventory has no agent at {host_list(dropped, 60)}; the masters will refuse it.")
         may_upgrade = _installs(context) and implicit.is_possible(context)
-        plan = planned(replace(context, preview=context.preview or may_upgrade), steps, "Make these changes?")
+        # The masters get the logins before the run makes its safety checks, so a dry run has to make them first.
+        needs_dry_run = context.preview or may_upgrade or bool(masters)
+        plan = planned(replace(context, preview=needs_dry_run), steps, "Make these changes?")
         dry_run = plan.report if may_upgrade and plan.pending else None
         if dry_run and (new_version := implicit.planned(context, dry_run, use_canary=self.use_canary)):
             return BootstrapPlan(**plan.fields(), upgrade=new_version)
+        if plan.report and plan.report.interrupted:
+            return BootstrapPlan(**plan.fields())
         # A dry run that nobody asked for is not shown, and does not stand in for the run.
         return BootstrapPlan(**plan.fields()) if context.preview else BootstrapPlan(steps=steps)
 

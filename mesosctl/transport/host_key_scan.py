@@ -160,6 +160,15 @@ def store(cluster: Cluster, findings: Iterable[HostKeyScan]) -> None:
         write_private(state.known_hosts, "".join(f"{line}\n" for line in [*kept, *added] if line))
 
 
+def not_stored(cluster: Cluster, findings: Iterable[HostKeyScan]) -> list[HostKeyScan]:
+    """The servers whose keys `store` would write."""
+    try:
+        known = KnownHosts(ClusterState(cluster.state_dir).known_hosts)
+    except OSError:
+        return list(findings)  # `store` reports the error
+    return [finding for finding in findings if finding.key and not _holds(known, finding)]
+
+
 def _holds(known: KnownHosts, finding: HostKeyScan) -> bool:
     """Whether the file already has the known key under all names."""
     key = finding.key.text if finding.key else ""

@@ -13,6 +13,8 @@ from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.facts import Facts, assumed
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import TransportError, ssh
+from mesosctl.transport.host_key_scan import HostKeyScan, State
+from mesosctl.transport.host_keys import HostKey
 
 
 @dataclass
@@ -21,6 +23,7 @@ class FakeHost:
     resources: dict = field(default_factory=dict)
     lock: str = ""
     is_up: bool = True
+    key_state: State = State.KNOWN
 
     def take_lock(self, name, lock):
         if lock and self.lock not in ("", lock.run):
@@ -40,6 +43,8 @@ class FakeHosts(dict):
         """The host of each program that was allowed to write."""
         self.interrupt_at = None
         """Ctrl-C is pressed when this many programs have written."""
+        self.check_results = []
+        """What the preflight checks find."""
         for name in ("SshTransport", "WithoutOperatorKey", "OnlyKey"):
             monkeypatch.setattr(ssh, name, lambda *_: Mock(connect=self._connect))
         monkeypatch.setattr(run, "gather", self._gather)
@@ -47,6 +52,8 @@ class FakeHosts(dict):
         monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
         monkeypatch.setattr("mesosctl.operations.removals.gather_packages", lambda *_, **__: None)
+        monkeypatch.setattr("mesosctl.operations.host_trust.scan", self._scan)
+        monkeypatch.setattr("mesosctl.operations.preflight.findings", lambda *_: self.check_results)
 
     def __missing__(self, name):
         self[name] = FakeHost()
@@ -60,6 +67,19 @@ class FakeHosts(dict):
         if not self[name].is_up:
             raise TransportError("unreachable", "no route to host", host=name)
         return self[name]
+
+    def _scan(self, cluster, hosts):
+        return [
+            HostKeyScan(
+                host=host.name,
+                address=host.address,
+                port=22,
+                names=((host.address, 22),),
+                state=self[host.name].key_state,
+                key=HostKey("ssh-ed25519", b"\0\0\0\x0bssh-ed25519" + host.name.encode(), "the host"),
+            )
+            for host in hosts
+        ]
 
     def _connect(self, host):
         fake = self._reach(host.name)

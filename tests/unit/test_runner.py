@@ -127,6 +127,7 @@ def test_an_operation_that_is_declined_changes_nothing(line, mesosctl, hosts, ma
     if line == "reset":
         mesosctl("bootstrap -y")
         hosts.written.clear()
+    mesosctl("hosts trust")
     before = control_machine()
     monkeypatch.setattr("sys.stdin.isatty", lambda: True)
     monkeypatch.setattr("click.confirm", lambda question: False)

@@ -1,0 +1,58 @@
+"""Shows the host keys that servers present, and asks whether they are the right ones."""
+
+from __future__ import annotations
+
+import click
+
+from mesosctl.cli.common import table
+from mesosctl.errors import RefusedError
+from mesosctl.operations.host_trust import KeyDecision, KeyVerdict, TrustPlan
+
+ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
+
+
+def show(plan: TrustPlan) -> None:
+    table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)], fold=3)
+    for decision in plan.decisions:
+        if alarm := _alarm(decision):
+            click.secho(f"\n{alarm}", fg="red", bold=True)
+        elif decision.server.problem:
+            click.echo(f"\n{decision.server.problem}")
+
+
+def confirm(plan: TrustPlan) -> None:
+    """Ask one question for all keys. Raises RefusedError if the answer is no."""
+    keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
+    commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
+    click.echo(f"\nOn its console, a host prints its fingerprint with: {', or '.join(commands)}")
+    question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
+    if not click.confirm(question):
+        raise RefusedError("no key was stored")
+
+
+def _algorithm(key_type: str) -> str:
+    """As in the name of sshd's key file: `ecdsa` for ecdsa-sha2-nistp256."""
+    return key_type.removeprefix("ssh-").partition("-")[0]
+
+
+def _row(decision: KeyDecision) -> tuple[str, ...]:
+    server = decision.server
+    key = (server.key.type, server.key.fingerprint) if server.key else ("-", "-")
+    return server.host, f"{server.address}:{server.port}", *key, str(server.state)
+
+
+def _alarm(decision: KeyDecision) -> str:
+    server = decision.server
+    if decision.verdict is KeyVerdict.UNEXPECTED:
+        return (
+            f"THE KEY OF {server.host} IS NOT THE EXPECTED ONE. Another machine may be answering in its place. "
+            "It is NOT trusted."
+        )
+    if decision.verdict not in (KeyVerdict.CHANGED, KeyVerdict.REPLACED):
+        return ""
+    stored = ", ".join(f"{key.type} {key.fingerprint} ({key.source})" for key in server.stored)
+    consequence = "is replaced" if decision.is_trusted else "is NOT trusted"
+    return (
+        f"THE KEY OF {server.host} HAS CHANGED. Stored: {stored}.\n"
+        f"Someone may be intercepting the connection, or the host was reinstalled. The new key {consequence}."
+    )

@@ -1,0 +1,139 @@
+"""Decides which of the keys that servers present become trusted, for `hosts trust` and an interactive `bootstrap`.
+
+This is not an `Operation`: the runner logs in to the hosts first, which needs their keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from mesosctl.errors import UsageError
+from mesosctl.model import Cluster, Host
+from mesosctl.tasks.identity import servers
+from mesosctl.transport.host_key_scan import HostKeyScan, State, not_stored, scan, store
+
+
+class KeyVerdict(Enum):
+    KEPT = auto()
+    """The inventory or the cluster's known_hosts already has the key."""
+    COPIED = auto()
+    """The user or the system trusts the key. The cluster needs its own copy, because the nodes get those."""
+    NEW = auto()
+    REPLACED = auto()
+    """The key has changed, and the operator has named the host or the new fingerprint."""
+    CHANGED = auto()
+    UNEXPECTED = auto()
+    """The operator has given other fingerprints for the host."""
+    UNREACHABLE = auto()
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyDecision:
+    server: HostKeyScan
+    verdict: KeyVerdict
+    is_expected: bool
+    """The operator has given this key's fingerprint, and so has already confirmed it."""
+
+    @property
+    def is_trusted(self) -> bool:
+        """Whether mesosctl will log in to the server once the plan is applied."""
+        return self.verdict not in (KeyVerdict.CHANGED, KeyVerdict.UNEXPECTED, KeyVerdict.UNREACHABLE)
+
+
+@dataclass(frozen=True, slots=True)
+class TrustPlan:
+    cluster: Cluster
+    decisions: Sequence[KeyDecision]
+
+    @property
+    def added(self) -> list[KeyDecision]:
+        """The keys that nobody on this machine has trusted so far."""
+        return self._with(KeyVerdict.NEW, KeyVerdict.REPLACED)
+
+    @property
+    def unconfirmed(self) -> list[KeyDecision]:
+        """The keys that the operator has to compare before the plan may be applied."""
+        return [decision for decision in self.added if not decision.is_expected]
+
+    @property
+    def to_store(self) -> list[KeyDecision]:
+        return [*self._with(KeyVerdict.COPIED), *self.added]
+
+    def apply(self) -> None:
+        """Raises MesosctlError if the cluster's known_hosts cannot be written."""
+        if self.to_store:
+            store(self.cluster, [decision.server for decision in self.to_store])
+
+    def _with(self, *verdicts: KeyVerdict) -> list[KeyDecision]:
+        return [decision for decision in self.decisions if decision.verdict in verdicts]
+
+
+def plan_trust(
+    cluster: Cluster, hosts: Sequence[Host], *, replace: Collection[str] = (), expect: Iterable[str] = ()
+) -> TrustPlan:
+    """Ask the hosts and their bastions for their keys, and decide on each. Nothing is stored.
+
+    `replace` and `expect` are the values of the options of `hosts trust`. Raises UsageError.
+    """
+    fingerprints = _fingerprints_by_host(expect)
+    scans = scan(cluster, hosts)
+    _require_scanned("--replace", replace, scans)
+    _require_scanned("--expect", fingerprints, scans)
+    for server in scans:
+        if server.pinned and server.host in replace:
+            raise UsageError(
+                f"--replace: the key of {server.host} is pinned in the inventory", fix="correct host_keys there"
+            )
+    missing = {server.host for server in not_stored(cluster, scans)}
+    decisions = []
+    for server in scans:
+        expected = fingerprints.get(server.host, set())
+        is_expected = server.key is not None and server.key.fingerprint in expected
+        if server.key and expected and not is_expected:
+            verdict = KeyVerdict.UNEXPECTED
+        else:
+            may_replace = is_expected or server.host in replace
+            verdict = _verdict(server, may_replace=may_replace, is_stored=server.host not in missing)
+        decisions.append(KeyDecision(server=server, verdict=verdict, is_expected=is_expected))
+    return TrustPlan(cluster, decisions)
+
+
+def hosts_without_keys(cluster: Cluster, selected: Sequence[Host]) -> list[Host]:
+    """The hosts that the cluster has no key for, of those that a run on the `selected` ones logs in to."""
+    contacted = {host.name for host in (*selected, *servers(cluster))}
+    return [host for host in cluster.hosts if host.name in contacted and not host.host_keys]
+
+
+def _verdict(server: HostKeyScan, *, may_replace: bool, is_stored: bool) -> KeyVerdict:
+    match server.state:
+        case State.UNREACHABLE:
+            return KeyVerdict.UNREACHABLE
+        case State.UNKNOWN:
+            return KeyVerdict.NEW
+        case State.CHANGED:
+            return KeyVerdict.REPLACED if may_replace and not server.pinned else KeyVerdict.CHANGED
+        case State.KNOWN:
+            return KeyVerdict.KEPT if is_stored or server.pinned else KeyVerdict.COPIED
+
+
+def _fingerprints_by_host(expect: Iterable[str]) -> Mapping[str, set[str]]:
+    fingerprints: dict[str, set[str]] = {}
+    for text in expect:
+        name, _, fingerprint = text.partition("=")
+        if not fingerprint.startswith("SHA256:"):
+            raise UsageError(
+                f"--expect: {text!r} is not HOST=SHA256:…", fix="use the fingerprint that ssh-keygen -l prints"
+            )
+        fingerprints.setdefault(name, set()).add(fingerprint)
+    return fingerprints
+
+
+def _require_scanned(option: str, names: Iterable[str], scans: Sequence[HostKeyScan]) -> None:
+    scanned = {server.host for server in scans}
+    for name in names:
+        if name not in scanned:
+            raise UsageError(
+                f"{option}: {name} is not one of the selected hosts", fix="use the name that `hosts list` shows"
+            )

@@ -1,0 +1,94 @@
+"""Runs the preflight checks: for `mesosctl check`, and before an interactive `bootstrap` sets up new hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.facts import Facts
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, safety
+from mesosctl.operations import removals
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.workflow import steps_for
+from mesosctl.tasks.identity import servers
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.text import host_list, plural
+
+LEFT_TO_THE_PLAN = (safety.ID, "proxy-override")
+"""The plan of `bootstrap` reports these itself."""
+INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
+"""Their warnings announce what `bootstrap` is about to do, and its plan lists that."""
+
+
+@dataclass(frozen=True, slots=True)
+class Preflight:
+    results: Sequence[CheckResult]
+    facts: Mapping[str, Facts]
+
+
+def check_hosts(context: Context) -> Preflight:
+    """Check the selected hosts, and change nothing. Raises KeyboardInterrupt."""
+    source = context.source
+    with context.run() as run:
+        run.gather(deep=True)
+        proxy.gather(run)
+        unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
+        if source:
+            source.survey(run, steps_for(context.limit))
+        else:
+            removals.gather_packages(run)
+    results = findings(context.cluster, run.facts, run.report.failures, unchecked)
+    return Preflight([source.finding(result) for result in results] if source else results, run.facts)
+
+
+def new_hosts_are_fit(context: Context) -> None:
+    """A precondition: the hosts that have no services yet must pass, unless the operator accepts a check's id.
+
+    Installed hosts are not judged, because `bootstrap` is also the cure for many of their errors, such as an expired
+    certificate.
+    """
+    new_hosts = _new_hosts(context)
+    if not new_hosts:
+        return
+    results = [
+        result
+        for result in check_hosts(context).results
+        if result.host in (*new_hosts, "") and result.check not in LEFT_TO_THE_PLAN
+    ]
+    for hosts, warning in _grouped(results, CheckSeverity.WARNING):
+        if warning.check not in INSTALLED_BY_BOOTSTRAP:
+            advice = f"\n  → {warning.fix}" if warning.fix else ""
+            context.events.warn(f"warning: {hosts or 'the cluster'}: {warning.message} [{warning.check}]{advice}")
+    errors = [
+        Refusal(id=error.check, where=hosts, what=error.message, fix=error.fix, may_be_accepted=True)
+        for hosts, error in _grouped(results, CheckSeverity.ERROR)
+    ]
+    refuse(errors, _accepted_checks(context.accepted))
+    verdict = "failed, and were accepted" if errors else "passed"
+    context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
+
+
+def _new_hosts(context: Context) -> list[str]:
+    """A host that does not answer counts as new only if the whole cluster is: a running one works without it."""
+    selected = [host.name for host in context.limit.hosts]
+    installed = {name for name, facts in context.facts.items() if facts.enabled}
+    if not installed:
+        return selected
+    return [name for name in selected if name in context.facts and name not in installed]
+
+
+def _accepted_checks(accepted: Collection[str]) -> set[str]:
+    """Whoever accepts a refusal also accepts the check that reports the same problem."""
+    return {*accepted, *(check for refusal, check in safety.REPORTED.items() if refusal in accepted)}
+
+
+def _grouped(results: Sequence[CheckResult], severity: CheckSeverity) -> Iterator[tuple[str, CheckResult]]:
+    """Each distinct result after the list of its hosts, in the order of the checks."""
+    for check in CHECKS:
+        alike: dict[tuple[str, str], list[CheckResult]] = {}
+        for result in results:
+            if result.check == check.id and result.severity is severity:
+                alike.setdefault((result.message, result.fix), []).append(result)
+        for group in alike.values():
+            yield host_list([result.host for result in group if result.host], 60), group[0]
