@@ -84,6 +84,10 @@ class MarathonClient:
             raise MarathonError(f"has no app in its answer about {id}", where=self.url)
         return found
 
+    def definitions(self) -> list[Json]:
+        """The definitions of all apps and pods."""
+        return [*self.apps(), *(status["spec"] for status in self.pods())]
+
     def versions(self, id: str) -> list[str]:
         """The versions of an app, the newest first."""
         found = self._object(f"/v2/apps{_path(id)}/versions").get("versions") or []
