@@ -4,8 +4,30 @@ from __future__ import annotations
 
 import codecs
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import NamedTuple
+
+_SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
+_ZERO_WIDTH = "\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2064\u2066-\u2069\ufeff"
+
+
+class InvisibleCharacter(NamedTuple):
+    """A character that looks like a space or like nothing, as text copied from a web page or a chat has them."""
+
+    line: int
+    column: int
+    character: str
+
+    @property
+    def description(self) -> str:
+        import unicodedata  # only here: few files need it
+
+        return f"an invisible character, U+{ord(self.character):04X} ({unicodedata.name(self.character).lower()})"
+
+    @property
+    def fix(self) -> str:
+        return "replace it with a space" if self.character.isspace() else "delete it"
 
 
 def decoded(data: bytes, errors: str = "strict") -> str:
@@ -21,6 +43,21 @@ def utf16(data: bytes) -> str:
 def read_text(path: Path) -> str:
     """The text of a file that a user wrote, with the line ends of Unix. Raises OSError and UnicodeDecodeError."""
     return decoded(path.read_bytes()).replace("\r\n", "\n").replace("\r", "\n")
+
+
+def invisible_characters(lines: Iterable[str], *, has_comments: bool = True) -> Iterator[InvisibleCharacter]:
+    """The first one of each line. Those in comments, which begin with `#`, are harmless."""
+    for number, line in enumerate(lines, 1):
+        if line.isascii():
+            continue
+        content = re.split(r"(?:^| )#", line)[0] if has_comments else line
+        if match := re.search(f"[{_SPACES}{_ZERO_WIDTH}]", content):
+            yield InvisibleCharacter(number, match.start() + 1, match[0])
+
+
+def as_it_looks(text: str) -> str:
+    """The text that a person sees."""
+    return re.sub(f"[{_ZERO_WIDTH}]", "", re.sub(f"[{_SPACES}]", " ", text))
 
 
 def printable(text: str) -> str:

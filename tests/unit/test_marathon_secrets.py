@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from mesosctl.definitions.secret_values import read_value
 from mesosctl.errors import UsageError
-from mesosctl.inspection.apps.secrets import read_value
 from mesosctl.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
 from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, UnavailableSecretError
@@ -144,7 +144,8 @@ def test_the_launches_of_one_offer_fit_into_a_call_of_the_master() -> None:
     [(b"pw\n", b"pw"), (b"pw\r\n", b"pw"), (b" pw ", b" pw "), (b"a\nb\n", b"a\nb\n"), (b"\xff\0\n", b"\xff\0\n")],
 )
 def test_only_a_single_line_of_text_loses_its_newline(given: bytes, stored: bytes) -> None:
-    assert (read_value(io.BytesIO(given), raw=False), read_value(io.BytesIO(given), raw=True)) == (stored, given)
+    assert read_value(io.BytesIO(given), raw=False) == (stored, ())
+    assert read_value(io.BytesIO(given), raw=True) == (given, ())
 
 
 @pytest.mark.parametrize(

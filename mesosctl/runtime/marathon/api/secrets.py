@@ -1,9 +1,10 @@
-"""`/v2/secrets`: sets, lists and removes secrets. No route reads a value, or tells anything about one."""
+"""`/v2/secrets`: sets, lists, rolls back and removes secrets. No route reads a value."""
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Iterator
-from typing import Any
+from collections import defaultdict
+from collections.abc import Awaitable
+from dataclasses import dataclass, field
 
 import msgspec
 from aiohttp import web
@@ -20,6 +21,7 @@ from mesosctl.marathon_model import (
     secret_sources,
     version_text,
 )
+from mesosctl.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon.api.context import Context, answer, caller, flag
@@ -27,16 +29,23 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import Handlers, routes_below
 from mesosctl.runtime.marathon.api.rights import limited_login, require_own_secret
 from mesosctl.runtime.marathon.core.effects import SecretChanged
-from mesosctl.runtime.marathon.core.secrets import SealedSecret, UnavailableSecretError, is_text, is_variable
+from mesosctl.runtime.marathon.core.secrets import (
+    SealedSecret,
+    SecretLaunch,
+    UnavailableSecretError,
+    is_text,
+    is_variable,
+    users_of,
+)
 from mesosctl.runtime.marathon.core.structs import Goal
 
-_Uses = dict[str, list[tuple[RunSpec, float | None]]]
-"""By the name of a secret: the definitions that refer to it, and when a task was launched from each, if one was."""
 
+@dataclass(slots=True)
+class _Uses:
+    """What refers to one secret."""
 
-class _Form(msgspec.Struct, forbid_unknown_fields=True):
-    value: str | None = None
-    base64: bytes | None = None
+    specs: list[RunSpec] = field(default_factory=list)
+    launches: list[SecretLaunch] = field(default_factory=list)
 
 
 class SecretRoutes:
@@ -48,7 +57,7 @@ class SecretRoutes:
             ("/", {"GET": self.index}),
             ("(/.+)", {"PUT": self.put, "DELETE": self.remove}),
         ]
-        return routes_below("/v2/secrets", patterns, first="secret")
+        return routes_below(PATH, patterns, first="secret")
 
     async def index(self, request: web.Request) -> web.Response:
         login, sealed = limited_login(request), self._context.marathon.secrets.sealed
@@ -56,36 +65,62 @@ class SecretRoutes:
             raise ApiError(422, SECRETS_OFF)
         names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
         uses = self._uses()
-        return answer(request, {"secrets": [self._view(name, uses) for name in names]})
+        return answer(request, SecretList(tuple(self._status(name, uses[name]) for name in names)))
 
     async def put(self, request: web.Request, path: str) -> web.Response:
         name, store = _name(request, path), self._context.marathon.secrets
-        value = await read_body(request, _value)
+        update = await read_body(request, _update)
+        before, uses = store.sealed.get(name), self._uses()[name]
         try:
-            sealed = store.seal(name, value, self._context.marathon.now, caller(request))
+            if update.rollback is None:
+                sealed = self._with_value(request, name, _value(update), uses)
+            else:
+                sealed = self._rolled_back(request, name, update.rollback, uses)
         except UnavailableSecretError as error:
             raise ApiError(422, str(error)) from None
-        is_new, uses = name not in store.sealed, self._uses()
-        if not is_new and (problem := store.problem(name)) and not flag(request, "force"):
-            raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
-        ids = sorted({spec.id for spec, _ in uses.get(name, ()) if is_variable(spec, name)})
-        if ids and not is_text(value):
-            raise ValidationError(Violation("/value", f"must be text, because it is a variable of {', '.join(ids)}"))
         stored = self._store(request, name, sealed)
-        view = self._view(name, uses)
+        status = self._status(name, uses)
         await stored
-        return answer(request, view, 201 if is_new else 200)
+        return answer(request, status, 200 if before else 201)
 
     async def remove(self, request: web.Request, path: str) -> web.Response:
         name = _name(request, path)
-        if name not in self._context.marathon.secrets.sealed:
-            raise ApiError(404, f"Secret '{name}' does not exist")
-        view = self._view(name, self._uses())
-        if view["usedBy"] and not flag(request, "force"):
-            message = f"Secret '{name}' is used by {', '.join(view['usedBy'])}. Override with '?force=true'."
-            raise ApiError(409, message, usedBy=view["usedBy"])
+        self._existing(name)
+        status = self._status(name, self._uses()[name])
+        if status.used_by and not flag(request, "force"):
+            message = f"Secret '{name}' is used by {', '.join(status.used_by)}. Override with '?force=true'."
+            raise ApiError(409, message, usedBy=status.used_by)
         await self._store(request, name, None)
-        return answer(request, view)
+        return answer(request, status)
+
+    def _with_value(self, request: web.Request, name: str, value: bytes, uses: _Uses) -> SealedSecret:
+        """What to store, if the secret may get this value. Raises UnavailableSecretError too."""
+        store = self._context.marathon.secrets
+        sealed = store.changed(name, value, uses.launches, self._context.marathon.now, caller(request))
+        if name in store.sealed and (problem := store.problem(name)) and not flag(request, "force"):
+            raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
+        ids = sorted({spec.id for spec in uses.specs if is_variable(spec, name)})
+        if ids and not is_text(value):
+            raise ValidationError(Violation("/value", f"must be text, because it is a variable of {', '.join(ids)}"))
+        return sealed
+
+    def _rolled_back(self, request: web.Request, name: str, undone: str, uses: _Uses) -> SealedSecret:
+        """What to store in order to undo the change of that time. Raises UnavailableSecretError too."""
+        current = self._existing(name)
+        if current.is_rollback and current.previous and version_text(current.previous.changed) == undone:
+            return current  # the client has missed the answer, and asks again
+        if version_text(current.changed) != undone:
+            raise ApiError(409, f"Secret '{name}' has been changed again, at {version_text(current.changed)}")
+        value = self._context.marathon.secrets.previous_value(name)
+        if value is None:
+            raise ApiError(409, f"Secret '{name}' has no previous value")
+        return self._with_value(request, name, value, uses)
+
+    def _existing(self, name: str) -> SealedSecret:
+        sealed = self._context.marathon.secrets.sealed.get(name)
+        if sealed is None:
+            raise ApiError(404, f"Secret '{name}' does not exist")
+        return sealed
 
     def _store(self, request: web.Request, name: str, sealed: SealedSecret | None) -> Awaitable[None]:
         """Make the change at once. The result waits until it is safe."""
@@ -95,33 +130,40 @@ class SecretRoutes:
         log_now(request)
         return writer.flush()
 
-    def _uses(self) -> _Uses:
-        uses: _Uses = {}
-        for spec, launched in self._definitions():
+    def _uses(self) -> defaultdict[str, _Uses]:
+        """By the name of a secret. An instance may run an earlier version, to which a cancelled deployment returns."""
+        marathon, uses = self._context.marathon, defaultdict[str, _Uses](_Uses)
+        for spec in (*marathon.specs.values(), *marathon.secrets.more_users()):
             for _, name in secret_sources(spec):
-                uses.setdefault(name, []).append((spec, launched))
+                uses[name].specs.append(spec)
+        for instance in marathon.instances():
+            if (task := instance.task) and instance.goal is Goal.RUNNING:
+                for _, name in secret_sources(instance.app):
+                    launch = SecretLaunch(instance.app_id, task.staged_at, has_started=task.started_at is not None)
+                    uses[name].specs.append(instance.app)
+                    uses[name].launches.append(launch)
         return uses
 
-    def _definitions(self) -> Iterator[tuple[RunSpec, float | None]]:
-        """An instance may still run an earlier version, to which a cancelled deployment would return."""
-        marathon = self._context.marathon
-        for spec in (*marathon.specs.values(), *marathon.secrets.more_users()):
-            yield spec, None
-        for instance in marathon.instances():
-            if instance.task and instance.goal is Goal.RUNNING:
-                yield instance.app, instance.task.staged_at
-
-    def _view(self, name: str, uses: _Uses) -> dict[str, Any]:
-        store, users = self._context.marathon.secrets, uses.get(name, ())
+    def _status(self, name: str, uses: _Uses) -> SecretStatus:
+        store = self._context.marathon.secrets
         sealed = store.sealed[name]
-        return {
-            "name": name,
-            "changedAt": version_text(sealed.changed),
-            "changedBy": sealed.by,
-            "usedBy": sorted({spec.id for spec, _ in users}),
-            "outdated": sorted({spec.id for spec, at in users if at is not None and at < sealed.changed}),
-            "problem": store.problem(name),
-        }
+        users, previous = users_of(sealed, uses.launches), None
+        if sealed.previous:
+            previous = PreviousValue(
+                changed_at=version_text(sealed.previous.changed),
+                changed_by=sealed.previous.by,
+                running=tuple(sorted(users.on_previous)),
+            )
+        return SecretStatus(
+            name=name,
+            changed_at=version_text(sealed.changed),
+            changed_by=sealed.by,
+            used_by=tuple(sorted({spec.id for spec in uses.specs})),
+            outdated=tuple(sorted(users.outdated)),
+            problem=store.problem(name),
+            up_to_date=tuple(sorted(users.up_to_date)),
+            previous=previous,
+        )
 
 
 def _name(request: web.Request, path: str) -> str:
@@ -131,15 +173,20 @@ def _name(request: web.Request, path: str) -> str:
     return secret_name(path)
 
 
-def _value(body: bytes) -> bytes:
+def _update(body: bytes) -> SecretUpdate:
     """Raises ApiError, without the parser's message, which may quote the body."""
     try:
-        form = msgspec.json.decode(body, type=_Form)
+        update = msgspec.json.decode(body, type=SecretUpdate)
     except (msgspec.MsgspecError, ValueError, RecursionError):
-        form = _Form()
-    if (form.value is None) == (form.base64 is None):
-        raise ApiError(400, "Invalid JSON", details='Send {"value": TEXT} or {"base64": TEXT}')
-    value = form.base64 or (form.value or "").encode()
+        update = SecretUpdate()
+    given = [part for part in (update.value, update.base64, update.rollback) if part is not None]
+    if len(given) != 1:
+        raise ApiError(400, "Invalid JSON", details='Send {"value": TEXT}, {"base64": TEXT} or {"rollback": TIME}')
+    return update
+
+
+def _value(update: SecretUpdate) -> bytes:
+    value = update.base64 or (update.value or "").encode()
     if len(value) > MAX_SECRET_BYTES:
         raise ApiError(413, f"A secret may have at most {MAX_SECRET_BYTES // 1024} KiB")
     return value

@@ -1,4 +1,8 @@
-"""The secrets that Marathon keeps: encrypted with AES-256-GCM and bound to their names, until a task is launched."""
+"""The secrets that Marathon keeps: encrypted with AES-256-GCM and bound to their names, until a task is launched.
+
+A task gets the values that are current at its launch, and keeps them. So the time of the launch tells which value a
+task has, and nothing about secrets is stored with it.
+"""
 
 from __future__ import annotations
 
@@ -6,8 +10,10 @@ import hmac
 import os
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import MappingProxyType
+from typing import NamedTuple
 
 import msgspec
+from msgspec.structs import replace
 
 from mesosctl.marathon_model import SECRETS_OFF, Pod, RunSpec, Violation, secret_name, secret_sources, secret_uses
 from mesosctl.runtime.protocol.basics import Secret
@@ -16,6 +22,8 @@ SecretValues = Mapping[str, Secret]
 """The values for one definition, by the local names of its `secrets`."""
 NO_SECRETS: SecretValues = MappingProxyType({})
 _NONCE_BYTES = 12
+_TICK = 0.002
+"""Each change is at least this much later than the last, because clients tell changes apart by their times."""
 
 
 class SealedSecret(msgspec.Struct, frozen=True):
@@ -27,6 +35,35 @@ class SealedSecret(msgspec.Struct, frozen=True):
     """The nonce, the ciphertext and the tag."""
     changed: float = msgspec.field(name="changed")
     by: str | None = msgspec.field(name="by", default=None)
+    periods: tuple[tuple[float, float], ...] = msgspec.field(name="periods", default=())
+    """Start and end of the earlier times when this was the current value, as far as running tasks date from them."""
+    previous: SealedSecret | None = msgspec.field(name="previous", default=None)
+    """The value that a rollback returns to. It has no previous value itself."""
+    is_rollback: bool = msgspec.field(name="is_rollback", default=False)
+    """Whether it was the previous value before it became the current one again."""
+
+    def was_current(self, at: float) -> bool:
+        return any(start <= at < end for start, end in self.periods)
+
+
+class SecretUsers(NamedTuple):
+    """The apps and pods that run with a secret, by the value that their tasks have."""
+
+    outdated: set[str]
+    """A task has another value than the current one."""
+    on_previous: set[str]
+    """A task has the previous value. They are among the `outdated`."""
+    up_to_date: set[str]
+    """All tasks have the current value, and one of them has started."""
+
+
+class SecretLaunch(NamedTuple):
+    """A present task whose definition refers to a secret."""
+
+    id: str
+    """Of its app or pod."""
+    at: float
+    has_started: bool
 
 
 class UnavailableSecretError(Exception):
@@ -68,6 +105,40 @@ class SecretStore:
             return str(error)
         return None
 
+    def old_values(self, spec: RunSpec, launched_at: float) -> list[str]:
+        """The names of the secrets that have changed since a task of this definition was launched."""
+        names = {name for _, name in secret_sources(spec) if name in self.sealed}
+        return sorted(name for name in names if not _is_current(self.sealed[name], launched_at))
+
+    def changed(
+        self, name: str, value: bytes, launches: Sequence[SecretLaunch], now: float, by: str | None
+    ) -> SealedSecret:
+        """What to store for a new value. Setting the current value again changes nothing, so no app is outdated.
+
+        Raises UnavailableSecretError.
+        """
+        current = self.sealed.get(name)
+        if current is None:
+            return self.seal(name, value, now, by)
+        if self._holds(name, current, value):
+            return current
+        now = max(now, current.changed + _TICK)
+        ended = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
+        sealed, previous = self.seal(name, value, now, by), current.previous
+        if previous and self._holds(name, previous, value):
+            periods = _pruned(previous, launches).periods
+            return replace(sealed, periods=periods, previous=_pruned(ended, launches), is_rollback=True)
+        users = users_of(current, launches)
+        if previous and users.on_previous and not users.up_to_date:
+            # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
+            return replace(sealed, previous=_pruned(previous, launches))
+        return replace(sealed, previous=_pruned(ended, launches))
+
+    def previous_value(self, name: str) -> bytes | None:
+        """Raises UnavailableSecretError."""
+        previous = self.sealed[name].previous
+        return self._decrypt(name, previous) if previous else None
+
     def seal(self, name: str, value: bytes, now: float, by: str | None) -> SealedSecret:
         """Raises UnavailableSecretError."""
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # slow to load, and not every cluster needs it
@@ -82,14 +153,23 @@ class SecretStore:
             raise UnavailableSecretError(f"the secret {name} is not text, so it can only be a file")
         return value
 
+    def _holds(self, name: str, sealed: SealedSecret, value: bytes) -> bool:
+        try:
+            return hmac.compare_digest(self._decrypt(name, sealed), value)
+        except UnavailableSecretError:
+            return False
+
     def _open(self, name: str) -> bytes:
+        if name not in self.sealed:
+            self._present_keys()  # if secrets are off, that is the better explanation
+            raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
+        return self._decrypt(name, self.sealed[name])
+
+    def _decrypt(self, name: str, sealed: SealedSecret) -> bytes:
         from cryptography.exceptions import InvalidTag
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
-        keys, sealed = self._present_keys(), self.sealed.get(name)
-        if sealed is None:
-            raise UnavailableSecretError(f"the secret {name} does not exist; run: mesosctl secret set {name}")
-        key = next((each for each in keys if _fingerprint(each) == sealed.key), None)
+        key = next((key for key in self._present_keys() if _fingerprint(key) == sealed.key), None)
         if key is None:
             raise UnavailableSecretError(
                 f"the secret {name} was encrypted with a key that this Marathon lacks ({sealed.key}); run mesosctl "
@@ -105,6 +185,26 @@ class SecretStore:
         if self._keys is None:
             raise UnavailableSecretError(SECRETS_OFF)
         return self._keys()
+
+
+def users_of(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SecretUsers:
+    old = [launch for launch in launches if not _is_current(sealed, launch.at)]
+    outdated = {launch.id for launch in old}
+    return SecretUsers(
+        outdated=outdated,
+        on_previous={launch.id for launch in old if sealed.previous and sealed.previous.was_current(launch.at)},
+        up_to_date={launch.id for launch in launches if launch.has_started} - outdated,
+    )
+
+
+def _is_current(sealed: SealedSecret, launched_at: float) -> bool:
+    return launched_at >= sealed.changed or sealed.was_current(launched_at)
+
+
+def _pruned(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSecret:
+    """Without the periods from which no task is left, so that a record does not grow with every change."""
+    periods = ((start, end) for start, end in sealed.periods if any(start <= launch.at < end for launch in launches))
+    return replace(sealed, periods=tuple(periods))
 
 
 def launch_bytes(spec: RunSpec, values: SecretValues) -> int:

@@ -1,0 +1,50 @@
+"""A client of the secrets in the bundled Marathon."""
+
+from __future__ import annotations
+
+from typing import TypeVar
+from urllib.parse import quote
+
+import msgspec
+
+from mesosctl.clients.errors import MarathonError, NotFound
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
+
+Answer = TypeVar("Answer")
+
+
+class SecretClient:
+    """Raises what `MarathonClient` raises."""
+
+    def __init__(self, marathon: MarathonClient) -> None:
+        self._marathon = marathon
+
+    def secrets(self) -> dict[str, SecretStatus]:
+        """The secrets that the login may use, by name."""
+        try:
+            answer = self._marathon.request("GET", PATH)
+        except NotFound:
+            fix = "it needs the bundled Marathon of this release: mesosctl upgrade"
+            raise MarathonError("this Marathon cannot store secrets", where=self._marathon.url, fix=fix) from None
+        return {secret.name: secret for secret in self._decoded(answer, SecretList).secrets}
+
+    def set(self, name: str, value: bytes, *, force: bool = False) -> SecretStatus:
+        return self._put(name, SecretUpdate(base64=value), force=force)
+
+    def roll_back(self, secret: SecretStatus) -> SecretStatus:
+        """Return to the previous value. May be repeated. Raises Exists if the secret has been set again meanwhile."""
+        return self._put(secret.name, SecretUpdate(rollback=secret.changed_at), force=False)
+
+    def remove(self, name: str, *, force: bool = False) -> None:
+        self._marathon.request("DELETE", f"{PATH}/{quote(name)}", query={"force": str(force).lower()})
+
+    def _put(self, name: str, update: SecretUpdate, *, force: bool) -> SecretStatus:
+        body, query = msgspec.to_builtins(update), {"force": str(force).lower()}
+        return self._decoded(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
+
+    def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
+        try:
+            return msgspec.convert(answer, kind)
+        except msgspec.ValidationError as error:
+            raise MarathonError(f"gave an unexpected answer: {error}", where=self._marathon.url) from None

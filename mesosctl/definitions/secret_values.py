@@ -1,0 +1,83 @@
+"""Reads the name and the value of a secret as a user gives them.
+
+A value cannot be read back, so whatever an editor or a shell has added to it must be noticed now. No message quotes a
+part of it.
+"""
+
+from __future__ import annotations
+
+import codecs
+from collections.abc import Iterator
+from typing import BinaryIO, NamedTuple
+
+from mesosctl.errors import UsageError
+from mesosctl.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
+from mesosctl.text import as_it_looks, decoded, invisible_characters, utf16
+
+_MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
+"""The longest line in UTF-16."""
+_KEPT = "It is stored as it is; --raw silences this warning"
+
+
+class GivenValue(NamedTuple):
+    data: bytes
+    warnings: tuple[str, ...] = ()
+
+
+def checked_name(given: str) -> str:
+    """Raises UsageError, which does not repeat the argument: it might be NAME=VALUE."""
+    if invisible := next(invisible_characters([given], has_comments=False), None):
+        raise UsageError(f"the name of the secret has {invisible.description}", fix="type the name again")
+    if problem := secret_name_problem(given):
+        raise UsageError(f"the name of a secret {problem}", fix="the value is read from standard input")
+    return secret_name(given)
+
+
+def read_value(source: BinaryIO, *, raw: bool) -> GivenValue:
+    """A single line of text becomes UTF-8 without a byte-order mark and a line ending, unless it is `raw`.
+
+    Anything else is a file for a program that we do not know, and is kept byte for byte. Raises UsageError.
+    """
+    data = source.read(_MOST_INPUT_BYTES + 1)
+    value = GivenValue(data) if raw or len(data) > _MOST_INPUT_BYTES else _as_meant(data)
+    if len(value.data) > MAX_SECRET_BYTES:
+        what = f"a secret may have at most {MAX_SECRET_BYTES // 1024} KiB"
+        raise UsageError(what, fix="let the app fetch a larger file, encrypted with a key that is a secret")
+    if not value.data and not raw:
+        raise UsageError("the value is empty; nothing was changed", fix="if that is intended, add --raw")
+    return value
+
+
+def _as_meant(data: bytes) -> GivenValue:
+    try:
+        text = decoded(data)
+    except UnicodeDecodeError:
+        return GivenValue(data)
+    line = text[:-1].removesuffix("\r") if text.endswith("\n") else text
+    if utf16(data) and not (text.isascii() or text.endswith("\n")):
+        return GivenValue(data)  # a binary key may begin like a byte-order mark, and most pairs of bytes are letters
+    if _is_printable(line):
+        return GivenValue(line.encode(), tuple(_invisible(line)))
+    if not all(map(_is_printable, text.replace("\r\n", "\n").split("\n"))):
+        return GivenValue(data)
+    return GivenValue(data, (*_file_warnings(data, text), *_invisible(text)))
+
+
+def _is_printable(line: str) -> bool:
+    return as_it_looks(line).replace("\t", " ").isprintable()
+
+
+def _file_warnings(data: bytes, text: str) -> Iterator[str]:
+    if utf16(data):
+        yield f"the value is UTF-16 text, which few programs on Linux read. {_KEPT}"
+    elif data.startswith(codecs.BOM_UTF8):
+        yield f"the value begins with a byte-order mark, which many programs reject. {_KEPT}"
+    if _is_printable(text.rstrip("\r\n")):
+        yield f"the value is one line followed by empty lines, which will be part of a variable. {_KEPT}"
+    elif "\r\n" in text:
+        yield f"the value has Windows line endings, which shell scripts and many other programs misread. {_KEPT}"
+
+
+def _invisible(text: str) -> Iterator[str]:
+    if invisible := next(invisible_characters(text.split("\n"), has_comments=False), None):
+        yield f"line {invisible.line} of the value has {invisible.description}. {_KEPT}"
