@@ -3,17 +3,39 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterator
 from datetime import datetime
 from functools import cache
 from importlib import resources
+from itertools import islice
 from zoneinfo import ZoneInfo
 
+from msgspec.structs import replace
+
 from mesosctl.marathon_model import Violation
+from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.job import JobSchedule
+from mesosctl.runtime.marathon.jobs.cron_readings import other_readings, zone_reading
 
 _FIELDS = 5
 _LONGEST = 1000
+_RUNS_SHOWN = 4
+_NICKNAMES = {
+    "@hourly": "0 * * * *",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@weekly": "0 0 * * 0",
+    "@monthly": "0 0 1 * *",
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+}
+
+
+def normalized(schedule: JobSchedule) -> JobSchedule:
+    """The same schedule in the form that is stored, and that earlier releases read too."""
+    line = _NICKNAMES.get(schedule.cron.strip().lower(), schedule.cron)
+    return replace(schedule, cron=line, timezone="UTC" if schedule.timezone == "Z" else schedule.timezone)
 
 
 def next_time(schedule: JobSchedule, after: float) -> float:
@@ -27,21 +49,57 @@ def times_until(schedule: JobSchedule, until: float) -> Iterator[float]:
 
 
 def violations(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
+    """Why a normalized schedule cannot be used."""
+    if schedule.timezone not in _zones():
+        yield Violation(f"{path}/timezone", "is not a known time zone", fix=_zone_advice(schedule.timezone))
+    elif problem := _line_problem(schedule, now):
+        yield Violation(f"{path}/cron", problem)
+
+
+def warnings(schedule: JobSchedule, now: float, path: str) -> Iterator[Violation]:
+    """The ways in which a valid schedule may not mean what its author thinks, each with its next runs."""
+    readings = [("cron", reading) for reading in other_readings(schedule.cron)]
+    if reading := zone_reading(schedule.timezone):
+        readings.append(("timezone", reading))
+    for field, reading in readings:
+        message = f"{reading.meaning}. Next runs: {_next_runs(schedule, now)}"
+        yield Violation(f"{path}/{field}", message, code=Code.AMBIGUOUS_SCHEDULE, fix=reading.fix)
+
+
+def _line_problem(schedule: JobSchedule, now: float) -> str | None:
     from cronsim import CronSimError
 
     fields = schedule.cron.split()
-    if schedule.timezone not in _zones():
-        yield Violation(f"{path}/timezone", "is not a known time zone; use a name such as Europe/Berlin or UTC")
-    elif len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _LONGEST:
+    if schedule.cron.lstrip().startswith("@"):
+        return f"must have five fields, or be one of {', '.join(_NICKNAMES)}"
+    if len(fields) < _FIELDS or fields[_FIELDS:] not in ([], ["*"]) or len(schedule.cron) > _LONGEST:
         rule = "must have five fields: minute, hour, day of month, month, day of week"
-        yield Violation(f"{path}/cron", f"{rule}; seconds and years are not supported")
-    else:
-        try:
-            if next_time(schedule, now) == math.inf:
-                yield Violation(f"{path}/cron", "matches no date")
-        except (CronSimError, TypeError) as error:  # TypeError: a step over a list with L or #
-            reason = str(error).lower() if isinstance(error, CronSimError) else "bad step"
-            yield Violation(f"{path}/cron", f"is not valid: {reason}")
+        return f"{rule}; seconds and years are not supported"
+    try:
+        return "matches no date" if next_time(schedule, now) == math.inf else None
+    except CronSimError as error:
+        return f"is not valid: {str(error).lower()}"
+    except TypeError:  # a step over a list with L or #
+        return "is not valid: bad step"
+
+
+def _zone_advice(zone: str) -> str:
+    import difflib
+
+    if offset := re.fullmatch(r"(?:GMT|UTC|UT)?([+-])0?(\d{1,2})(?::?00)?", zone):
+        fixed = f"Etc/GMT{'-' if offset[1] == '+' else '+'}{offset[2]}"
+        if fixed in _zones():
+            return f"use a name such as Europe/Berlin, or {fixed} for this fixed offset (its sign is reversed)"
+    by_lower_case = {name.lower(): name for name in _zones()}
+    if close := difflib.get_close_matches(zone[:100].lower(), by_lower_case, n=1, cutoff=0.85):
+        return f"did you mean {by_lower_case[close[0]]}?"
+    return "use a name such as Europe/Berlin or UTC"
+
+
+def _next_runs(schedule: JobSchedule, now: float) -> str:
+    zone = ZoneInfo(schedule.timezone)
+    times = islice(_times(schedule, now, reverse=False), _RUNS_SHOWN)
+    return ", ".join(f"{datetime.fromtimestamp(at, zone):%a %Y-%m-%d %H:%M}" for at in times) + f" ({zone.key})"
 
 
 def _times(schedule: JobSchedule, start: float, *, reverse: bool) -> Iterator[float]:
