@@ -1,14 +1,24 @@
-"""Sets, rolls back and removes secrets. Each `plan` refuses what Marathon would refuse, and changes nothing."""
+"""Sets, rolls back and removes secrets. Each plan refuses what Marathon would refuse."""
 
 from __future__ import annotations
 
-from typing import Literal
+from collections.abc import Callable
+from typing import Literal, Never
 
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.secrets import SecretClient
 from mesosctl.errors import RefusedError
 from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.marathon_model.answers.secrets import PreviousValue, SecretStatus
+from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
+
+NoEvents = Callable[[Never], None]
+
+
+@frozen(kw_only=True)
+class SetSecretPlan(MarathonPlan):
+    replaced: SecretStatus | None
 
 
 @frozen(kw_only=True)
@@ -18,69 +28,74 @@ class StoredSecret:
 
 
 @frozen(kw_only=True)
-class SetSecret:
-    """The plan has no value, so that a user is asked for one only if it can be stored."""
-
+class SetSecret(MarathonOperation[SetSecretPlan, Never, StoredSecret]):
     name: str
-    replaced: SecretStatus | None
-    force: bool
+    value: Callable[[], bytes]
+    """Called last, so that a user is prompted only for a value that can be stored."""
+    force: bool = False
 
-    @classmethod
-    def plan(cls, client: SecretClient, name: str, *, force: bool) -> SetSecret:
-        """Raises RefusedError if the present value cannot be read, but may still be recoverable."""
-        replaced = client.secrets().get(name)
-        if replaced and replaced.problem and not force:
+    def plan(self, connection: ClusterConnection) -> SetSecretPlan:
+        replaced = SecretClient(connection.marathon).secrets().get(self.name)
+        if replaced and replaced.problem and not self.force:
             raise RefusedError(replaced.problem, fix="to discard its value and replace it, add --force")
-        return cls(name=name, replaced=replaced, force=force)
+        return SetSecretPlan(replaced=replaced)
 
-    def apply(self, client: SecretClient, value: bytes) -> StoredSecret:
-        secret = client.set(self.name, value, force=self.force)
-        if self.replaced is None:
+    def apply(self, plan: SetSecretPlan, connection: ClusterConnection, emit: NoEvents) -> StoredSecret:
+        secret = SecretClient(connection.marathon).set(self.name, self.value(), force=self.force)
+        if plan.replaced is None:
             return StoredSecret(secret=secret, change="create")
-        return StoredSecret(secret=secret, change="none" if secret.changed_at == self.replaced.changed_at else "update")
+        return StoredSecret(secret=secret, change="none" if secret.changed_at == plan.replaced.changed_at else "update")
 
 
 @frozen(kw_only=True)
-class RollBackSecret:
+class SecretRollbackPlan(MarathonPlan):
     secret: SecretStatus
     target: PreviousValue
 
-    @classmethod
-    def plan(cls, client: SecretClient, name: str) -> RollBackSecret:
-        """Raises NotFound, and RefusedError if there is no previous value."""
-        secret = _existing(client, name)
-        if secret.previous is None:
-            fix = f"set the value that you want: mesosctl secret set {name}"
-            raise RefusedError(f"Marathon has no previous value of the secret {name}", fix=fix)
-        return cls(secret=secret, target=secret.previous)
 
-    def apply(self, client: SecretClient) -> SecretStatus:
-        return client.roll_back(self.secret)
+@frozen(kw_only=True)
+class RollBackSecret(MarathonOperation[SecretRollbackPlan, Never, SecretStatus]):
+    name: str
+
+    def plan(self, connection: ClusterConnection) -> SecretRollbackPlan:
+        secret = _existing(connection, self.name)
+        if secret.previous is None:
+            fix = f"set the value that you want: {connection.command(f'set {self.name}', 'secret')}"
+            raise RefusedError(f"Marathon has no previous value of the secret {self.name}", fix=fix)
+        return SecretRollbackPlan(secret=secret, target=secret.previous)
+
+    def apply(self, plan: SecretRollbackPlan, connection: ClusterConnection, emit: NoEvents) -> SecretStatus:
+        return SecretClient(connection.marathon).roll_back(plan.secret)
 
 
 @frozen(kw_only=True)
-class RemoveSecret:
+class SecretRemovalPlan(MarathonPlan):
     secret: SecretStatus
-    force: bool
 
-    @classmethod
-    def plan(cls, client: SecretClient, name: str, *, force: bool) -> RemoveSecret:
-        """Raises NotFound, and RefusedError if it is in use."""
-        secret = _existing(client, name)
-        if secret.used_by and not force:
+
+@frozen(kw_only=True)
+class RemoveSecret(MarathonOperation[SecretRemovalPlan, Never, SecretStatus]):
+    name: str
+    force: bool = False
+
+    def plan(self, connection: ClusterConnection) -> SecretRemovalPlan:
+        secret = _existing(connection, self.name)
+        if secret.used_by and not self.force:
             raise RefusedError(
-                f"the secret {name} is used by {', '.join(secret.used_by)}; nothing was changed",
+                f"the secret {self.name} is used by {', '.join(secret.used_by)}; nothing was changed",
                 fix="remove it from those definitions first. "
                 "With --force their tasks keep running, but no new ones start",
             )
-        return cls(secret=secret, force=force)
+        return SecretRemovalPlan(secret=secret, question=f"Remove the secret {self.name}?")
 
-    def apply(self, client: SecretClient) -> None:
-        client.remove(self.secret.name, force=self.force)
+    def apply(self, plan: SecretRemovalPlan, connection: ClusterConnection, emit: NoEvents) -> SecretStatus:
+        SecretClient(connection.marathon).remove(self.name, force=self.force)
+        return plan.secret
 
 
-def _existing(client: SecretClient, name: str) -> SecretStatus:
-    secret = client.secrets().get(name)
+def _existing(connection: ClusterConnection, name: str) -> SecretStatus:
+    secret = SecretClient(connection.marathon).secrets().get(name)
     if secret is None:
-        raise NotFound(f"there is no secret {name} that this login may use", fix="see: mesosctl secret list")
+        fix = f"see: {connection.command('list', 'secret')}"
+        raise NotFound(f"there is no secret {name} that this login may use", fix=fix)
     return secret

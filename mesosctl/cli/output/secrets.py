@@ -1,0 +1,115 @@
+"""How secrets and changes of them are shown. No value ever arrives here."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Never
+
+from mesosctl.cli.common import table
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.operation import OperationView
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.marathon_model.answers.secrets import SecretStatus
+from mesosctl.operations.apps.base import P, R
+from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
+
+_STORED = {
+    "create": "Created the secret {}.",
+    "update": "Replaced the secret {}.",
+    "none": "The secret {} already has this value.",
+}
+
+
+class _SecretView(OperationView[P, Never, R]):
+    def __init__(self, connection: ClusterConnection, name: str) -> None:
+        self._connection = connection
+        self._name = name
+
+    def _show_outdated(self, secret: SecretStatus) -> None:
+        if secret.outdated:
+            say("Running tasks will keep the old value until you restart them:")
+        for id in secret.outdated:
+            say(f"  {self._connection.command(f'restart {id}')}")
+
+    def _fields(self, secret: SecretStatus | None) -> dict[str, object]:
+        return {"cluster": self._connection.name, "name": self._name, "used_by": list(secret.used_by) if secret else []}
+
+
+class SetSecretView(_SecretView[SetSecretPlan, StoredSecret]):
+    def show_plan(self, plan: SetSecretPlan, *, dry_run: bool) -> None:
+        if dry_run:
+            say(f"{self._name} would be {'replaced' if plan.replaced else 'created'}")
+
+    def show_outcome(self, outcome: StoredSecret) -> None:
+        say(_STORED[outcome.change].format(self._name))
+        self._show_outdated(outcome.secret)
+
+    def document(
+        self, plan: SetSecretPlan | None, events: Sequence[Never], outcome: StoredSecret | None
+    ) -> Mapping[str, object]:
+        if outcome:
+            return self._fields(outcome.secret) | {"change": outcome.change, "outdated": list(outcome.secret.outdated)}
+        if plan:
+            return self._fields(plan.replaced) | {"change": "update" if plan.replaced else "create", "outdated": []}
+        return {}
+
+
+class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
+    def show_plan(self, plan: SecretRollbackPlan, *, dry_run: bool) -> None:
+        if dry_run:
+            say(f"{self._name} would return to the value that was set at {_minute(plan.target.changed_at)} UTC")
+
+    def show_outcome(self, outcome: SecretStatus) -> None:
+        say(f"Rolled back the secret {self._name} to its previous value.")
+        self._show_outdated(outcome)
+
+    def document(
+        self, plan: SecretRollbackPlan | None, events: Sequence[Never], outcome: SecretStatus | None
+    ) -> Mapping[str, object]:
+        return self._fields(plan.secret) | {"outdated": list(outcome.outdated) if outcome else []} if plan else {}
+
+
+class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
+    def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
+        if plan.secret.used_by:
+            say(f"No new tasks of {', '.join(plan.secret.used_by)} will start until the secret is set again.")
+        if dry_run:
+            say(f"{self._name} would be removed")
+
+    def show_outcome(self, outcome: SecretStatus) -> None:
+        say(f"Removed the secret {self._name}.")
+
+    def document(
+        self, plan: SecretRemovalPlan | None, events: Sequence[Never], outcome: SecretStatus | None
+    ) -> Mapping[str, object]:
+        return self._fields(plan.secret) if plan else {}
+
+
+def show_secrets(secrets: Sequence[SecretStatus], cluster: str) -> None:
+    if secrets:
+        table([("NAME", "CHANGED (UTC)", "BY", "USED BY"), *map(_row, secrets)], fold=3)
+    else:
+        say(f"{cluster} has no secrets for this login. Add one: mesosctl secret set GROUP/NAME")
+    for problem in dict.fromkeys(secret.problem for secret in secrets if secret.problem):
+        say(f"error: {problem}", err=True)
+
+
+def secret_document(secret: SecretStatus) -> dict[str, object]:
+    return {
+        "name": secret.name,
+        "changed": secret.changed_at,
+        "by": secret.changed_by,
+        "used_by": list(secret.used_by),
+        "outdated": list(secret.outdated),
+        "problem": secret.problem,
+    }
+
+
+def _row(secret: SecretStatus) -> tuple[str, ...]:
+    users = (f"{id} (old value)" if id in secret.outdated else id for id in secret.used_by)
+    return secret.name, _minute(secret.changed_at), secret.changed_by or "-", ", ".join(users)
+
+
+def _minute(time: str) -> str:
+    return f"{datetime.fromisoformat(time):%Y-%m-%d %H:%M}"
