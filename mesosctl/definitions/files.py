@@ -11,14 +11,14 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, Literal
 
 from mesosctl.definitions.added_fields import ADDED_FIELDS
-from mesosctl.definitions.documents import documents
+from mesosctl.definitions.file_text import content_of
+from mesosctl.definitions.foreign import refuse_foreign
 from mesosctl.errors import UsageError
-from mesosctl.text import decoded
 
 Json = dict[str, Any]
 Kind = Literal["app", "pod", "group"]
@@ -35,6 +35,8 @@ class Definition:
     """The file that it comes from."""
     body: Json
     """The definition. After `named`, it has an absolute id and no read-only fields."""
+    warnings: tuple[str, ...] = ()
+    """About the text of that file, each with its place."""
 
     @property
     def id(self) -> str:
@@ -55,12 +57,19 @@ class Definition:
         return self.kind == "pod"
 
     @property
+    def is_job(self) -> bool:
+        """Whether it is a job, or the output of `job list`. Its `kind` then means nothing."""
+        if "id" not in self.body and isinstance(self.body.get("jobs"), list):
+            return True
+        return "run" in self.body and not self.body.keys() & {"cmd", "args", "container", "containers"}
+
+    @property
     def members(self) -> list[Definition]:
         """The definition itself and all that it contains, parents first, each with an absolute id.
 
         Groups among them have no contents, only an empty list `groups`: add apps and pods one by one.
         """
-        return [Definition(self.source, body) for body in _members(self.body, self.kind, ROOT)]
+        return [replace(self, body=body) for body in _members(self.body, self.kind, ROOT)]
 
     @property
     def apps(self) -> list[tuple[str, Json]]:
@@ -76,28 +85,34 @@ class Definition:
 
 def load(sources: Iterable[str]) -> list[Definition]:
     """The definitions in these files, with absolute ids and without read-only fields. Raises UsageError."""
-    return [named(definition, None) for source in sources for definition in read(source)]
+    return [with_own_id(definition) for source in sources for definition in read(source)]
 
 
 def read(source: str) -> list[Definition]:
     """Read definitions from a file or `-`, standard input. Raises UsageError with the place of an error."""
     name = "standard input" if source == STDIN else source
     try:
-        text = decoded(sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes())
-    except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
-        raise UsageError(f"cannot be read: {reason}", where=name) from None
+        data = sys.stdin.buffer.read() if source == STDIN else Path(source).read_bytes()
+    except OSError as error:
+        raise UsageError(f"cannot be read: {error.strerror}", where=name) from None
+    content = content_of(data, name)
     bodies: list[Json] = []
-    for document in documents(text, name):
+    for document in content.documents:
         for body in _shown(document) or (document if isinstance(document, list) else [document]):
             if not isinstance(body, dict):
                 raise UsageError(
                     "contains something that is not a definition", where=name, fix="each must be an object"
                 )
+            refuse_foreign(body, name)
             bodies.append(_spec(body))
     if not bodies:
         raise UsageError("defines nothing", where=name)
-    return [Definition(name, body) for body in bodies]
+    return [Definition(name, body, content.warnings) for body in bodies]
+
+
+def file_warnings(definitions: Iterable[Definition]) -> tuple[str, ...]:
+    """The warnings about the files of these definitions, each once."""
+    return tuple(dict.fromkeys(warning for definition in definitions for warning in definition.warnings))
 
 
 def of_command(cmd: str | None, image: str | None) -> Definition:
@@ -116,9 +131,18 @@ def named(definition: Definition, id: str | None) -> Definition:
     Raises UsageError without an id. Only a group may have the id `/`.
     """
     own = id if id is not None else definition.body.get("id")
-    if not isinstance(own, str) or not (own.strip("/") or (own == ROOT and definition.is_group)):
-        raise UsageError("the definition has no id", where=definition.source, fix="add one, or use --id")
-    return Definition(definition.source, {**_writable(definition.body, definition.kind), "id": "/" + own.strip("/")})
+    return _with_id(definition, own, fix="add one, or use --id")
+
+
+def with_own_id(definition: Definition) -> Definition:
+    """Like `named`, for a command without --id."""
+    return _with_id(definition, definition.body.get("id"), fix="add one, such as `id: /shop/web`")
+
+
+def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
+    if not isinstance(id, str) or not (id.strip("/") or (id == ROOT and definition.is_group)):
+        raise UsageError("the definition has no id", where=definition.source, fix=fix)
+    return replace(definition, body={**_writable(definition.body, definition.kind), "id": "/" + id.strip("/")})
 
 
 def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:

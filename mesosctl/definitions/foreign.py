@@ -1,0 +1,30 @@
+"""Recognizes the files of other orchestrators, which would otherwise fail for a missing id."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.errors import UsageError
+
+_TABLE = "docs/migrating.md has a table of equivalents"
+_COUNTERPARTS = {
+    **dict.fromkeys(("Deployment", "ReplicaSet", "DaemonSet", "Pod"), "write an app for it"),
+    **dict.fromkeys(("Job", "CronJob"), "write a job for it"),
+    **dict.fromkeys(("ConfigMap", "Secret"), "store each value with `mesosctl secret set`"),
+    **dict.fromkeys(("Service", "Ingress"), "here that is a label of the app"),
+    "StatefulSet": "write an app with a persistent volume for it",
+    "PersistentVolumeClaim": "here a volume is part of its app",
+}
+"""By the `kind` of a Kubernetes object."""
+
+
+def refuse_foreign(body: Mapping[str, object], source: str) -> None:
+    """Raises UsageError for a Compose file or a Kubernetes manifest."""
+    kind = body.get("kind")
+    if "apiVersion" in body and isinstance(kind, str):
+        advice = _COUNTERPARTS.get(kind, "write apps and jobs instead")
+        what = f"is a Kubernetes manifest (kind: {kind}), which mesosctl does not read"
+        raise UsageError(what, where=source, fix=f"{advice}; {_TABLE}")
+    if "id" not in body and isinstance(body.get("services"), dict):
+        fix = f"write an app for each service; {_TABLE}"
+        raise UsageError("is a Compose file, which mesosctl does not read", where=source, fix=fix)
