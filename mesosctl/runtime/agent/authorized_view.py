@@ -67,7 +67,7 @@ def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: s
     if container_id.parent is None or running is None or not permit.deploys(app_of(running[1])):
         raise permit.refusal("enter a container that is not a task of its groups")
     if in_docker(running[1].info.container):
-        from mesosctl.runtime.agent.nested.docker_session import reaches_host_as_root  # many agents have no engine
+        from mesosctl.runtime.agent.docker_entry import reaches_host_as_root  # many agents have no engine
 
         if reaches_host_as_root(running[1]):
             raise permit.refusal("enter a Docker container in which it could act as root on the host")

@@ -14,22 +14,17 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.nested.switchboard import END_OF_INPUT, Audience
-from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.container_info import HARMLESS_PARAMETERS
-from mesosctl.runtime.docker.create import docker_info
 from mesosctl.runtime.docker.engine import STDERR, Engine, EngineError, frames
 from mesosctl.runtime.executor.processes import members
 from mesosctl.runtime.executor.task_process import SHELL, command_line, with_environment
-from mesosctl.runtime.executor.user import is_root
 from mesosctl.runtime.protocol.agent import ProcessIO
-from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, TTYInfo
+from mesosctl.runtime.protocol.containers import CommandInfo, TTYInfo
 
 log = logging.getLogger(__name__)
 
 _CHUNK_BYTES = 64 * 1024
 _POLL_SECONDS = 0.05
 _START_TRIES = 600
-_STAY_UNPRIVILEGED = ("security-opt", "no-new-privileges")
 _Type = ProcessIO.Data.Type
 
 
@@ -156,32 +151,3 @@ def _about_process(pid: int, name: str) -> str:
         return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
     except OSError:
         return ""
-
-
-def reaches_host_as_root(executor: ExecutorRecord) -> bool:
-    """Check whether a command in an executor's Docker container could act as root on the host.
-
-    Root in a container is harmless only while the container shares nothing but its own sandbox with the host. That is
-    also what Marathon lets a `deploy` login define.
-    """
-    container, command = executor.info.container, executor.info.command
-    assert container is not None
-    docker = docker_info(container)
-    parameters = [(each.key, each.value) for each in docker.parameters if each.key not in HARMLESS_PARAMETERS]
-    users = [value.partition(":")[0] for key, value in parameters if key == "user"]
-    others = {each for each in parameters if each[0] != "user"} - {_STAY_UNPRIVILEGED}
-    if docker.privileged or others:
-        return True
-    if users:
-        runs_as_root = not all(user.isdecimal() and int(user) for user in users)  # a name is the image's to define
-    elif container.type is ContainerInfo.Type.MESOS:
-        runs_as_root = is_root(executor.user)
-    else:
-        runs_as_root = is_root(command.user if command else None)
-    shares = (
-        docker.network is ContainerInfo.DockerInfo.Network.HOST
-        or any(volume.host_path or volume.source for volume in container.volumes)
-        or any(resource.disk and resource.disk.persistence for resource in executor.resources())
-        or bool(command and command.uris)
-    )
-    return shares and (runs_as_root or _STAY_UNPRIVILEGED not in parameters)

@@ -1,0 +1,47 @@
+"""Applies `container_rights` to a running Docker container, which a `deploy` login wants to enter."""
+
+from __future__ import annotations
+
+from mesosctl.runtime.agent.records import ExecutorRecord
+from mesosctl.runtime.agent.secret_files import is_secret
+from mesosctl.runtime.agent.volumes import is_volume
+from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
+from mesosctl.runtime.docker.create import docker_info
+from mesosctl.runtime.executor.user import is_root
+from mesosctl.runtime.protocol.containers import ContainerInfo
+from mesosctl.runtime.protocol.resources import Volume
+
+
+def reaches_host_as_root(executor: ExecutorRecord) -> bool:
+    """Check whether a command in an executor's Docker container could act as root on the host."""
+    container, command = executor.info.container, executor.info.command
+    assert container is not None
+    docker = docker_info(container)
+    parameters = [(parameter.key, parameter.value) for parameter in docker.parameters]
+    if docker.privileged or not all(key == "user" or is_harmless(key, value) for key, value in parameters):
+        return True
+    mounts = [volume for volume in container.volumes if (volume.host_path or volume.source) and not is_secret(volume)]
+    if not all(map(_is_own, mounts)):
+        return True
+    shares_with_host = (
+        docker.network is ContainerInfo.DockerInfo.Network.HOST
+        or bool(mounts)
+        or any(map(is_volume, executor.resources()))
+        or bool(command and command.uris)
+    )
+    users = [value.partition(":")[0] for key, value in parameters if key == "user"]
+    return shares_with_host and is_root_inside(_has_unprivileged_user(executor, container, users), parameters)
+
+
+def _is_own(mount: Volume) -> bool:
+    if mount.source:
+        return mount.source.type is Volume.Source.Type.SANDBOX_PATH
+    return stays_in_sandbox(mount.host_path or "")
+
+
+def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, from_parameters: list[str]) -> bool:
+    if from_parameters:
+        return all(user.isdecimal() and int(user) for user in from_parameters)  # a name is the image's to define
+    if container.type is ContainerInfo.Type.MESOS:
+        return not is_root(executor.user)
+    return not is_root(executor.info.command.user if executor.info.command else None)
