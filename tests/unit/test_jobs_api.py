@@ -174,7 +174,7 @@ def test_deploy_login_keeps_to_its_groups_and_cannot_become_root(run: Run) -> No
             assert (await ask(api, "deploy", method, path, body)).status == 403, (method, path, body)
         assert (await ask(api, "deploy", "POST", "/v1/jobs", job())).status == 201
         assert (await ask(api, "deploy", "POST", "/v1/jobs/shop.root/runs")).status == 201
-        for login, expected in (("read", ["***", "***"]), ("deploy", ["***", SECRET])):
+        for login, expected in (("read", ["****", "****"]), ("deploy", ["****", SECRET])):
             jobs = (await ask(api, login, "GET", "/v1/jobs")).json
             assert [value for each in jobs for value in each["run"]["env"].values()] == expected
 

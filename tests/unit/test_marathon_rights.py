@@ -137,10 +137,10 @@ def test_no_route_shows_secrets_of_other_groups(run: Run) -> None:
                     assert kind == "admin", name
                     revealing.add(name)
         assert {"GET /v2/apps", "GET /v2/queue", "GET /v2/pods/::status", "GET /v2/groups/{group}"} <= revealing
-        assert (await ask(api, "read", "GET", "/v2/apps/bank/web")).json["app"]["env"] == {"PASSWORD": "***"}
+        assert (await ask(api, "read", "GET", "/v2/apps/bank/web")).json["app"]["env"] == {"PASSWORD": "****"}
         await ask(api, "deploy", "POST", "/v2/apps", app("/shop/web", env={"OWN": "value"}))
         shown = (await ask(api, "deploy", "GET", "/v2/apps")).json["apps"]
-        assert [each.get("env") for each in shown] == [None, {"PASSWORD": "***"}, {"OWN": "value"}]
+        assert [each.get("env") for each in shown] == [None, {"PASSWORD": "****"}, {"OWN": "value"}]
 
     run(test)
 
@@ -151,7 +151,7 @@ def test_long_answers_are_redacted(run: Run, encoding: str) -> None:
         env = {f"A{number}": SECRET * 1000 for number in range(50)}
         await ask(api, "admin", "POST", "/v2/apps", app("/bank/long", env=env))
         shown = await ask(api, "read", "GET", "/v2/apps?id=long", Accept_Encoding=encoding)
-        assert shown.json["apps"][0]["env"] == dict.fromkeys(env, "***")
+        assert shown.json["apps"][0]["env"] == dict.fromkeys(env, "****")
 
     run(test)
 
@@ -165,7 +165,7 @@ def test_events_are_redacted(run: Run) -> None:
             while b"deployment_step_success" not in seen:
                 await api.settle()
                 seen += await stream.content.readany()
-        assert b'"PASSWORD":"***"' in seen
+        assert b'"PASSWORD":"****"' in seen
         assert SECRET.encode() not in seen
 
     run(test)

@@ -1,4 +1,4 @@
-"""Takes the secrets out of an answer, for logins that may not see them.
+"""Takes the secrets out of an answer, for logins that may not see them (`hidden_values`).
 
 It goes by the types of messages, so a view needs no care: a secret is hidden wherever its message appears.
 """
@@ -13,31 +13,27 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from mesosctl.runtime.authorization import Permit
+from mesosctl.runtime.hidden_values import ValueKind, visible
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.protocol.basics import Credential, Parameter, Secret
-from mesosctl.runtime.protocol.containers import CommandInfo, Environment
+from mesosctl.runtime.protocol.containers import Environment
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
-from mesosctl.runtime.url_secrets import HIDDEN, without_url_secrets
 
 T = TypeVar("T")
 
 _WITHOUT_SECRETS: Mapping[type, Callable[[Any], Any]] = {
-    Environment.Variable: lambda variable: variable if variable.value is None else replace(variable, value=HIDDEN),
+    Environment.Variable: lambda variable: _with_hidden_value(variable, ValueKind.VARIABLE),
+    Parameter: lambda parameter: _with_hidden_value(parameter, ValueKind.PARAMETER),
     Secret: lambda secret: replace(secret, value=None),
     Credential: lambda credential: replace(credential, secret=None),
-    Parameter: lambda parameter: replace(parameter, value=HIDDEN),  # Docker's `env`, options of drivers
     ExecutorInfo: lambda executor: replace(executor, data=None),
     TaskInfo: lambda task: replace(task, data=None),
-    TaskStatus: lambda status: replace(
-        status, data=None, message=status.message and without_url_secrets(status.message)
-    ),
-    CommandInfo.URI: lambda uri: replace(uri, value=without_url_secrets(uri.value)),
-    CommandInfo: lambda command: replace(
-        command,
-        value=command.value and without_url_secrets(command.value),
-        arguments=tuple(map(without_url_secrets, command.arguments)),
-    ),
+    TaskStatus: lambda status: replace(status, data=None),
 }
+
+
+def _with_hidden_value(pair: Environment.Variable | Parameter, kind: ValueKind) -> Environment.Variable | Parameter:
+    return pair if pair.value is None else replace(pair, value=visible(kind, pair.value))
 
 
 def shown_to(permit: Permit, answer: T) -> T:
@@ -53,7 +49,9 @@ async def _when_ready(answer: Awaitable[Any]) -> Any:
 
 def redacted(value: Any) -> Any:
     """Return a copy without secrets. Raises TypeError for a value whose content cannot be inspected."""
-    if value is None or isinstance(value, (str, int, float, bytes)):
+    if isinstance(value, str):
+        return visible(ValueKind.TEXT, value)
+    if value is None or isinstance(value, (int, float, bytes)):
         return value
     if isinstance(value, (tuple, list)):
         return tuple(map(redacted, value))
@@ -61,7 +59,7 @@ def redacted(value: Any) -> Any:
         if hide := _WITHOUT_SECRETS.get(type(value)):
             value = hide(value)
         parts = ((name, getattr(value, name)) for name in value.__struct_fields__)
-        changed = {name: redacted(part) for name, part in parts if part and not isinstance(part, (str, int, float))}
+        changed = {name: shown for name, part in parts if part and (shown := redacted(part)) is not part}
         return replace(value, **changed) if changed else value
     if isinstance(value, Mapping):
         return {key: redacted(part) for key, part in value.items()}
