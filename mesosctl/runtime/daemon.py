@@ -78,13 +78,22 @@ def _log_to(program: str, flags: Flags) -> None:
     if not flags.quiet:
         handlers.append(logging.StreamHandler())
     if flags.log_dir:
-        Path(flags.log_dir).mkdir(parents=True, exist_ok=True)
-        handlers.append(logging.FileHandler(log_file(program, flags.log_dir)))
+        handlers.append(_closed_log(Path(log_file(program, flags.log_dir))))
     named = flags.logging_level
     level = logging.WARNING if named in _WARNING else logging.ERROR if named in _ERROR else logging.INFO
     for handler in handlers:
         handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname).1s %(name)s: %(message)s"))
     logging.basicConfig(level=level, handlers=handlers, force=True)
+
+
+def _closed_log(path: Path) -> logging.Handler:
+    """Logs hold the audit lines of all logins, so tasks and other accounts must not read them."""
+    path.parent.mkdir(mode=0o750, parents=True, exist_ok=True)
+    handler = logging.FileHandler(path)
+    if path.is_file():  # not a link to /dev/stdout
+        with suppress(PermissionError):  # another account owns it
+            path.chmod(path.stat().st_mode & 0o770)
+    return handler
 
 
 class PrintableFormatter(logging.Formatter):
