@@ -22,7 +22,7 @@ def _names(text: str) -> frozenset[str]:
     return frozenset(text.split())
 
 
-_METRICS = _names("/metrics/snapshot /metrics/prometheus /monitor/statistics /system/stats.json /slaves")
+_METRICS = _names("/metrics/snapshot /metrics/prometheus /monitor/statistics /system/stats.json /slaves /set-aside")
 VIEWS = _METRICS | _names(
     "/state /state-summary /frameworks /tasks /roles /containers /volumes /flags /maintenance/status "
     "/files/browse /files/read /files/download /page/agents/unreachable /page/agents/{id}/{path} "

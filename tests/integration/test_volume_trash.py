@@ -73,4 +73,4 @@ def test_the_data_of_a_destroyed_app_come_back(tmp_path: Path) -> None:
         (entry,) = mesosctl("volume list")["volumes"]
         marathon.change("POST", "/v2/apps", {"id": "/all", "cmd": "exec sleep 1000", "mem": 16, "disk": 1024})
         marathon.until(lambda: marathon.running("/all"))
-        assert not Path(entry["path"]).exists(), "its space is granted to the task"
+        assert Path(entry["path"]).exists(), "allocating its space does not delete it"

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.checkpoint import Store
 from mesosctl.runtime.agent.core import Agent, Settings
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, FrameworkRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, FrameworkRecord, UnusableVolume
 from mesosctl.runtime.agent.recovery import RecoveredState
 from mesosctl.runtime.agent.statistics import usages_of_processes
 from mesosctl.runtime.authorization import Acls
@@ -114,6 +114,9 @@ class Bench:
 
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         pass
+
+    def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
+        return []
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self.kept = now

@@ -74,6 +74,8 @@ class Host:
         self.now += 1
         before, now = self.checkpointed, tuple(map(self.volume, ids))
         self.keeper.release(before, now)
+        self.unusable = self.keeper.prepare(before, now)
+        now = tuple(volume for volume in now if volume not in [item.volume for item in self.unusable])
         self.checkpointed = now
         self.keeper.keep(before, now)
 
@@ -131,21 +133,40 @@ def test_nothing_is_kept_without_retention_or_data(tmp_path: Path, kind: str, re
     assert not host.leftovers()
 
 
-@every_disk
+@pytest.mark.parametrize("kind", ["root", "path"])
 @pytest.mark.parametrize("successor", ["db#data#1", "other"])
 def test_the_next_volume_starts_empty(tmp_path: Path, kind: str, successor: str) -> None:
     host = Host(tmp_path, kind)
     host.destroyed()
     host.checkpoint(successor)
     assert not list(host.path(successor).iterdir())
-    assert host.trash() == ([] if kind == "mount" else [DATA])
+    assert host.trash() == [DATA]
 
 
-def test_a_mount_disk_that_changes_hands_in_one_message_starts_empty(tmp_path: Path) -> None:
+@pytest.mark.parametrize("in_one_message", [True, False])
+def test_a_mount_disk_gets_no_volume_while_it_holds_trash(tmp_path: Path, in_one_message: bool) -> None:
     host = Host(tmp_path, "mount")
     host.checkpoint("one")
     host.write("one")
+    if not in_one_message:
+        host.checkpoint()
     host.checkpoint("two")
+    assert "restore or purge it" in host.unusable[0].reason
+    assert host.trash() == [DATA]
+    assert host.keeper.trash.occupied_disks() == {tmp_path / "disk"}
+    host.now += WEEK
+    host.checkpoint("two")
+    assert not host.unusable
+    assert not list(host.path("two").iterdir())
+    assert not host.keeper.trash.occupied_disks()
+
+
+def test_a_mount_disk_without_a_trash_changes_hands_empty(tmp_path: Path) -> None:
+    host = Host(tmp_path, "mount", retention=0)
+    host.checkpoint("one")
+    host.write("one")
+    host.checkpoint("two")
+    assert not host.unusable
     assert not list(host.path("two").iterdir())
 
 
@@ -216,6 +237,7 @@ def test_a_claimed_entry_becomes_the_next_volume_of_its_app_despite_a_crash(
         host.keeper.trash.claim(host.destroyed(), "db#data#")
 
     for host in at_every_step(tmp_path, monkeypatch, kind, prepare, lambda host, _: host.checkpoint("db#data#2")):
+        host.checkpoint("db#data#2")  # the master repeats what the agent has not stored
         assert files_in(host.path("db#data#2")) == DATA
         assert host.leftovers() == {"a", "b", "c"}
 
@@ -275,6 +297,9 @@ def test_a_mount_disk_that_an_earlier_release_has_granted_keeps_its_new_data(tmp
     host.checkpointed = (host.volume("db#data#2"),)
     host.write("db#data#2", {"a": "newer"})
     host.restart()
+    assert host.trash() == [DATA]
+    host.now += WEEK
+    host.sweep()
     assert files_in(host.path("db#data#2")) == {"a": "newer"}
 
 
@@ -289,16 +314,6 @@ def test_a_lost_checkpoint_or_an_unreadable_record_deletes_nothing(tmp_path: Pat
     host.now += 2 * WEEK
     host.sweep()
     assert files_in(host.path("two")) == files_in(entry.path) == DATA
-
-
-@pytest.mark.parametrize("kind", ["root", "path"])
-@pytest.mark.parametrize(("granted", "left"), [(96, "abc"), (97.5, "bc"), (98.5, "c"), (100, "")])
-def test_the_oldest_entries_give_way_to_granted_space(tmp_path: Path, kind: str, granted: float, left: str) -> None:
-    host = Host(tmp_path, kind)
-    for name in "abc":
-        host.destroyed(name, {name: "x" * 2**20})
-    host.keeper.make_room([host.disk(100)], [host.volume("new", granted)])
-    assert "".join(name for files in host.trash() for name in files) == left
 
 
 def test_the_oldest_entries_go_until_the_disk_has_room(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,10 +110,11 @@ def test_what_cannot_be_browsed(box: Path, path: str) -> None:
 def test_a_file_that_becomes_a_link_after_it_was_looked_up(box: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     real_open = os.open
 
-    def swapping(path: str, flags: int) -> int:
-        os.unlink(path)
-        os.symlink(box.parent / "secret", path)
-        return real_open(path, flags)
+    def swapping(path: str, *arguments: int, **options: int) -> int:
+        if path == "stdout":
+            (box / path).unlink()
+            (box / path).symlink_to(box.parent / "secret")
+        return real_open(path, *arguments, **options)
 
     monkeypatch.setattr(os, "open", swapping)
     with pytest.raises(Refusal, match="inaccessible"):

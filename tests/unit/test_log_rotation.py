@@ -13,7 +13,7 @@ from mesosctl.runtime.agent.log_rotation import Limit, equal_limits, rotate
 
 @pytest.fixture
 def sandbox(tmp_path: Path) -> Path:
-    path = tmp_path / "runs" / "c1"
+    path = tmp_path / "executors" / "e" / "runs" / "c1"
     path.mkdir(parents=True)
     return path
 

@@ -2,23 +2,35 @@
 
 from __future__ import annotations
 
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord
+from collections.abc import Iterable
+
+from mesosctl.runtime.agent.checkpoint import is_file_name
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, UnusableVolume
+from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key
 from mesosctl.runtime.authorization import Acls, Permit, users_of_task
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
+from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.task_fields import place_of, refused_field
 
 
 def unsupported(executor: ExecutorInfo) -> str | None:
     """Say why this agent cannot run that executor, or None if it can. A master of an earlier release checks less."""
-    if not _is_file_name(executor.executor_id.value):
+    if not is_file_name(executor.executor_id.value):
         return f"'{executor.executor_id.value}' cannot be used as a directory name"
     return refused_field(executor.container, place_of(executor.container), "container")
 
 
-def _is_file_name(text: str) -> bool:
-    """Check an id that names the directory of sandboxes, which must be within the work directory."""
-    return text not in ("", ".", "..") and not set(text) & {"/", "\0"} and len(text.encode()) <= 255
+def missing_volume(
+    resources: Iterable[Resource], set_aside: Iterable[UnusableVolume]
+) -> tuple[TaskState, Ending] | None:
+    """Return how tasks with these resources end if they need a volume that is set aside, or None."""
+    needed = {volume_key(resource) for resource in resources if is_volume(resource)}
+    for unusable in set_aside:
+        if volume_key(unusable.volume) in needed:
+            message = f"The persistent volume '{persistence_id(unusable.volume)}' is set aside: {unusable.reason}"
+            return TaskState.TASK_FAILED, Ending(TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED, message)
+    return None
 
 
 def unauthorized(

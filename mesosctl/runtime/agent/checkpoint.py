@@ -20,6 +20,7 @@ Only frameworks that ask for it (`FrameworkInfo.checkpoint`) are written down.
 
 from __future__ import annotations
 
+import hashlib
 from typing import Protocol
 
 import msgspec
@@ -31,6 +32,8 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
 
+NAME_BYTES = 255
+"""The longest name of a file."""
 META = "meta"
 BOOT_ID = "boot_id"
 STARTS = "starts"
@@ -97,7 +100,18 @@ def run_folder(framework_id: str, executor_id: str, container_id: str) -> str:
 def _name(identifier: str) -> str:
     """Turn an id into a unique file name."""
     name = identifier.replace("%", "%25").replace("/", "%2F")
-    return name.replace(".", "%2E") if name in (".", "..") else name
+    return name.replace(".", "%2E") if name in (".", "..") else storable(name)
+
+
+def is_file_name(text: str) -> bool:
+    """Check an id that names a directory, which must stay within its parent."""
+    return text not in ("", ".", "..") and "/" not in text and storable(text) == text
+
+
+def storable(name: str) -> str:
+    """Return a name as it is, or its digest if no file can have it. Ids are read from files, never from names."""
+    encoded = name.encode()
+    return name if len(encoded) <= NAME_BYTES and b"\0" not in encoded else f"%{hashlib.sha256(encoded).hexdigest()}"
 
 
 class Store(Protocol):

@@ -7,7 +7,6 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
-from itertools import chain, filterfalse
 from typing import TYPE_CHECKING, Any
 
 from mesosctl.runtime import agent_protocol, needed_images
@@ -32,7 +31,7 @@ from mesosctl.runtime.agent.group_accounts import prepare_accounts
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers, surroundings_of
 from mesosctl.runtime.agent.nested.groups import NestedGroups
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, UnusableVolume
 from mesosctl.runtime.agent.sandbox import create_sandbox, let_in, open_output, sandbox_path
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
@@ -167,8 +166,6 @@ class Containers:
         self._launching[executor.container_id] = self._spawn(self._launch(framework, executor))
 
     def hold(self, executor: ExecutorRecord) -> None:
-        if any(each.name == "disk" for each in executor.resources()):
-            self._make_room()
         if containerizer := self._of(executor):
             containerizer.update(executor)
 
@@ -188,18 +185,11 @@ class Containers:
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._volumes.release(before, now)
 
+    def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
+        return self._volumes.prepare(before, now)
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._volumes.keep(before, now)
-        self._make_room()
-
-    def _make_room(self) -> None:
-        """Take out of the trash what lies on disk space that volumes and sandboxes have been granted."""
-        held = (each for _, executor in self.agent.registry.executors() for each in executor.resources())
-        granted = chain(filter(is_volume, self.agent.checkpointed), filterfalse(is_volume, held))
-        try:
-            self._volumes.make_room(self.agent.info.resources, granted)
-        except OSError as error:
-            log.warning("Cannot empty the trash of volumes: %s", error)
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
         try:

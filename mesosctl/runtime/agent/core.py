@@ -16,14 +16,22 @@ from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import events
-from mesosctl.runtime.agent.admission import refusal, unauthorized
+from mesosctl.runtime.agent.admission import missing_volume, refusal, unauthorized
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter, NoStore, Store
 from mesosctl.runtime.agent.command_task import command_executor
 from mesosctl.runtime.agent.effects import AgentEffects
-from mesosctl.runtime.agent.records import Ending, ExecutorAddress, ExecutorRecord, ExecutorState, FrameworkRecord
+from mesosctl.runtime.agent.records import (
+    Ending,
+    ExecutorAddress,
+    ExecutorRecord,
+    ExecutorState,
+    FrameworkRecord,
+    UnusableVolume,
+)
 from mesosctl.runtime.agent.recovery import RecoveredState, restore
 from mesosctl.runtime.agent.task_registry import TaskRegistry
+from mesosctl.runtime.agent.volumes import is_volume, volume_key, without_volumes
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.clock import Clock
@@ -80,7 +88,11 @@ class Agent:
             clock, self._forward, settings.ip, settings.max_completed_executors, self._checkpoint
         )
         self.checkpointed: tuple[Resource, ...] = ()
-        """Dynamic reservations and persistent volumes."""
+        """Dynamic reservations and persistent volumes, as the master knows them."""
+        self.set_aside: list[UnusableVolume] = []
+        """Those of the volumes that no task can get. They stay until they work, or are destroyed."""
+        self._stored: tuple[Resource, ...] = ()
+        """`checkpointed` without the volumes that could never be created."""
         self.starts = 0
         """How many agents ran on this work directory before."""
         self._registrations = 0
@@ -158,16 +170,33 @@ class Agent:
             case agent_protocol.SchedulerMessage():
                 self._deliver_message(message)
             case agent_protocol.Checkpoint():
-                self._effects.release_volumes(self.checkpointed, message.resources)
-                self._checkpoint.resources(message.resources)
-                before, self.checkpointed = self.checkpointed, message.resources
-                self._effects.keep_volumes(before, self.checkpointed)
+                self._change_resources(message.resources)
             case agent_protocol.UpdateFramework():
                 if message.framework.id and message.framework.id.value in self.registry.frameworks:
                     self.registry.framework(message.framework)
                     self.registry.updates.repeat(message.framework.id)
             case _:
                 log.warning("Ignoring an unexpected %s from the master", type(message).__name__)
+
+    def _change_resources(self, resources: tuple[Resource, ...]) -> None:
+        """Carry out the master's operations. A new volume is stored only if it could be created. Raises OSError."""
+        before = self._stored
+        self._effects.release_volumes(before, resources)
+        unusable = self._effects.prepare_volumes(before, resources)
+        failed = {volume_key(item.volume) for item in unusable} - set(map(volume_key, filter(is_volume, before)))
+        stored = without_volumes(resources, failed)
+        self._checkpoint.resources(stored)
+        self.checkpointed, self._stored, self.set_aside = resources, stored, unusable
+        self._effects.keep_volumes(before, stored)
+
+    def _missing_volume(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
+        """Return how tasks end that need a volume which is set aside, after another attempt to create it."""
+        if not self.set_aside:
+            return None
+        resources = [*info.resources, *(resource for task in tasks for resource in task.resources)]
+        if missing_volume(resources, self.set_aside):
+            self._change_resources(self.checkpointed)
+        return missing_volume(resources, self.set_aside)
 
     def _run(self, message: agent_protocol.RunTasks) -> None:
         framework = self.registry.framework(message.framework)
@@ -189,7 +218,8 @@ class Agent:
         executor = framework.executors.get(own.executor_id.value)
         expected = info is not None and not run.launches_executor
         forbidden = unauthorized(framework.info, tasks, self._settings.acls, group=run.group)
-        if refused := forbidden or refusal(framework, executor, own, tasks, expected=expected):
+        refused = forbidden or refusal(framework, executor, own, tasks, expected=expected)
+        if refused := refused or self._missing_volume(own, tasks):
             for task in tasks:
                 self.registry.report_rejected(framework, task, own, *refused)
             if info and run.launches_executor and (not executor or executor.state is ExecutorState.TERMINATED):
@@ -346,7 +376,9 @@ class Agent:
 
         Executors that are still running are `missing` until they have subscribed again or timed out.
         """
-        self.checkpointed, self.starts = found.resources, found.starts
+        self.checkpointed = self._stored = found.resources
+        self.set_aside = self._effects.prepare_volumes(found.resources, found.resources)
+        self.starts = found.starts
         if found.info is None:
             return
         assert found.info.id is not None

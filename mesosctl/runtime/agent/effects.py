@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Protocol
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.protocol import executor as api
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -40,8 +40,11 @@ class AgentEffects(Protocol):
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         """Note durably which persistent volumes are gone, before the checkpoint forgets them. Raises OSError."""
 
+    def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
+        """Create the persistent volumes that are missing. Returns those for which that fails."""
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
-        """Create the new persistent volumes and move the released ones to the trash. Raises OSError."""
+        """Move the released volumes to the trash, and give new ones the data that wait for them."""
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
         """Link the persistent volumes of tasks that came later into the sandbox."""

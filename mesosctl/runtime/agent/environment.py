@@ -19,6 +19,7 @@ from mesosctl.runtime.executor.user import user_variables
 from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
+from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.tls import CA_FILE, executor_variables
 
 log = logging.getLogger(__name__)
@@ -137,7 +138,8 @@ def share_authorities(environment: dict[str, str], executor: ExecutorRecord, san
     """
     file = environment.get(CA_FILE)
     if file and in_docker(executor.info.container) and not executor.is_built_in:
-        copy = Path(executor.directory, AUTHORITIES)
-        copy.write_bytes(Path(file).read_bytes())
-        copy.chmod(0o644)
+        copy = open_in_sandbox(executor.directory, AUTHORITIES, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        with os.fdopen(copy, "wb") as opened:
+            opened.write(Path(file).read_bytes())
+            os.fchmod(copy, 0o644)
         environment[CA_FILE] = f"{sandbox}/{AUTHORITIES}"

@@ -26,6 +26,7 @@ from mesosctl.runtime.executor.spawn import SpawnRequest
 from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.protocol.containers import CommandInfo
+from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import without_login
 from mesosctl.runtime.url_secrets import without_url_secrets
 
@@ -165,7 +166,7 @@ class Fetcher:
         environment[PLAN] = msgspec.json.encode(plan).decode()
         status = await self._fork_server.run(SpawnRequest(f"{name}.fetcher", to.directory, environment))
         if status != 0:
-            reason = _last_line(Path(to.directory, "stderr"))
+            reason = _last_line(to.directory)
             raise LaunchError(f"Failed to fetch all URIs for container '{to.container_id}': {reason}")
 
 
@@ -180,13 +181,13 @@ def _make_own_directory(path: Path) -> None:
                 raise PermissionError(f"another user can change {step}")
 
 
-def _last_line(path: Path) -> str:
+def _last_line(sandbox: str) -> str:
     """Return the last line that the fetcher wrote."""
     try:
-        descriptor = os.open(path, os.O_RDONLY | os.O_NOFOLLOW)
+        descriptor = open_in_sandbox(sandbox, "stderr", os.O_RDONLY)
     except OSError:
         return "the fetcher failed"
-    with open(descriptor, "rb") as file:
+    with os.fdopen(descriptor, "rb") as file:
         file.seek(max(0, os.fstat(descriptor).st_size - _TAIL_BYTES))
         lines = file.read(_TAIL_BYTES).decode(errors="replace").splitlines()
     return lines[-1] if lines else "the fetcher failed"

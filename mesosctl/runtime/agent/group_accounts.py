@@ -11,11 +11,12 @@ import logging
 import pwd
 import re
 import shutil
-import stat
 import subprocess
 import threading
 from collections.abc import Collection, Sequence
 from pathlib import Path
+
+from mesosctl.runtime.agent.volumes import close_volume
 
 log = logging.getLogger(__name__)
 
@@ -46,7 +47,7 @@ def _take_over(volume: Path, shared: str, user: str) -> None:
     status = volume.stat()
     was_shared = _exists(shared) and status.st_uid == pwd.getpwnam(shared).pw_uid != 0
     if was_shared or (status.st_uid == 0 and not any(volume.iterdir())):
-        volume.chmod(stat.S_IMODE(status.st_mode) & ~stat.S_IRWXO)
+        close_volume(volume)
     if was_shared:
         # It follows no links, and changes the directory itself last, so an interrupted run is repeated.
         command = ["chown", "-R", "-P", "-h", f"--from={status.st_uid}", "--", f"{user}:", str(volume)]

@@ -20,9 +20,9 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.checkpoint import AGENT_INFO, JOURNAL, LATEST, META, SENTINEL, agent_folder
+from mesosctl.runtime.agent.checkpoint import AGENT_INFO, JOURNAL, LATEST, META, SENTINEL, agent_folder, storable
 from mesosctl.runtime.agent.effects import AgentEffects
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.agent.reserve import Reserve
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -251,6 +251,9 @@ class WriteAheadEffects:
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._effects.release_volumes(before, now)
 
+    def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
+        return self._effects.prepare_volumes(before, now)
+
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._effects.keep_volumes(before, now)
 
@@ -291,7 +294,7 @@ def replay(folder: Path) -> None:
 def apply(folder: Path, changes: list[FileChange]) -> None:
     """Change the files. Doing so again changes nothing more. Raises OSError."""
     for change in changes:
-        path = folder / change.path
+        path = folder.joinpath(*map(storable, change.path.split("/")))  # earlier releases journaled any name
         if change.offset == _REMOVE:
             shutil.rmtree(path, ignore_errors=True)
             continue

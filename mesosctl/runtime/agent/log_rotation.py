@@ -20,6 +20,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.flags.kinds import parse_size
+from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 log = logging.getLogger(__name__)
 
@@ -106,28 +107,23 @@ def _rotate_all(limits: dict[str, Limit], directories: list[str]) -> None:
 
 
 def rotate(path: Path, limit: Limit) -> None:
-    """Rotate a file if it has reached its size. Raises OSError.
-
-    The task owns the sandbox and can replace anything in it at any moment, so no link in it is followed.
-    """
+    """Rotate a file in a sandbox if it has reached its size. Raises OSError."""
     with ExitStack() as stack:
-        folder = _open_sandbox(str(path.parent))
-        stack.callback(os.close, folder)
-        if not stat.S_ISREG(os.lstat(path.name, dir_fd=folder).st_mode):
+        folder = stack.enter_context(directory_in_sandbox(str(path.parent)))
+        if not stat.S_ISREG(os.lstat(folder / path.name).st_mode):
             return
-        file = os.open(path.name, os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=folder)
+        file = open_in_sandbox(str(folder), path.name, os.O_RDWR)
         stack.callback(os.close, file)
         status = os.fstat(file)
-        if not stat.S_ISREG(status.st_mode) or status.st_size < limit.size:
+        if status.st_size < limit.size:
             return
         stack.callback(os.ftruncate, file, 0)  # even if a full disk has no room for the copy
         for number in range(limit.kept, 1, -1):
             with suppress(FileNotFoundError):
-                os.rename(f"{path.name}.{number - 1}", f"{path.name}.{number}", src_dir_fd=folder, dst_dir_fd=folder)
+                os.rename(folder / f"{path.name}.{number - 1}", folder / f"{path.name}.{number}")
         if limit.kept:
-            with suppress(FileNotFoundError):
-                os.unlink(f"{path.name}.1", dir_fd=folder)
-            copy = os.open(f"{path.name}.1", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600, dir_fd=folder)
+            (folder / f"{path.name}.1").unlink(missing_ok=True)
+            copy = open_in_sandbox(str(folder), f"{path.name}.1", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
             stack.callback(os.close, copy)
             with suppress(PermissionError):
                 os.fchown(copy, status.st_uid, status.st_gid)
@@ -140,16 +136,3 @@ def _copy_end(file: int, copy: int, most: int) -> None:
     offset = max(0, os.fstat(file).st_size - most)
     while most and (sent := os.sendfile(copy, file, offset, most)):
         offset, most = offset + sent, most - sent
-
-
-def _open_sandbox(directory: str) -> int:
-    """Open `…/runs/CONTAINER`, or the sandbox of a nested container in it."""
-    above, runs, below = directory.rpartition("/runs/")
-    folder = os.open(above + runs or directory, os.O_RDONLY | os.O_DIRECTORY)
-    for name in below.split("/") if runs else ():
-        parent = folder
-        try:
-            folder = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=parent)
-        finally:
-            os.close(parent)
-    return folder

@@ -83,6 +83,14 @@ class Ending:
         return TaskResourceLimitation(self.resources) if self.resources else None
 
 
+@dataclass(frozen=True)
+class UnusableVolume:
+    """A persistent volume that the agent cannot provide."""
+
+    volume: Resource
+    reason: str
+
+
 @dataclass
 class ExecutorRecord:
     """One run of an executor: a container."""

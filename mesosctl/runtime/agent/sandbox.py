@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
 from mesosctl.runtime.executor.user import account, identity
+from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 LATEST = "latest"
 _MODE = 0o750
@@ -48,35 +49,28 @@ def let_in(path: str, user: str) -> None:
     os.chown(path, -1, account(user).pw_gid)
 
 
-def open_in_sandbox(path: str, flags: int) -> int:
-    """An opener for `open`. The sandbox's owner may have put a link or a pipe in place of the file."""
-    return os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK, 0o666)
-
-
 @contextmanager
 def directory_within(sandbox: str, path: Path, owner: str | None = None) -> Iterator[Path]:
-    """Create a directory below a sandbox, and yield a path that keeps leading to it. Raises OSError and LookupError.
-
-    The sandbox's owner may put a link anywhere on the way, at any time, so none is followed.
-    """
+    """Create a directory below a sandbox, and yield a path that keeps leading to it. Raises OSError and LookupError."""
     os.makedirs(sandbox, exist_ok=True)
-    with ExitStack() as stack:
-        directory = os.open(sandbox, os.O_RDONLY | os.O_DIRECTORY)
-        stack.callback(os.close, directory)
-        for name in path.relative_to(sandbox).parts:
-            with suppress(FileExistsError):
-                os.mkdir(name, dir_fd=directory)
-            directory = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW, dir_fd=directory)
-            stack.callback(os.close, directory)
+    with directory_in_sandbox(sandbox, str(path.relative_to(sandbox)), create=True) as directory:
         if ids := identity(owner):
-            os.fchown(directory, ids["user"], ids["group"])
-        yield Path(f"/proc/self/fd/{directory}")
+            os.chown(directory, ids["user"], ids["group"])
+        yield directory
+
+
+def link_within(sandbox: str, link: Path, target: Path | str) -> None:
+    """Create a symbolic link below a sandbox, unless it is there. Raises OSError."""
+    with directory_within(sandbox, link.parent) as directory:
+        opened = directory / link.name
+        if not (opened.is_symlink() and opened.readlink() == Path(target)):
+            opened.symlink_to(target)
 
 
 def open_output(directory: str, name: str, owner: str | None) -> BinaryIO:
     """Open a file for the output of a task, owned by the user `owner`. Raises OSError and LookupError."""
     entry = None if owner is None else account(owner)
-    file = open(Path(directory, name), "ab", opener=open_in_sandbox)  # noqa: SIM115
+    file = os.fdopen(open_in_sandbox(directory, name, os.O_WRONLY | os.O_APPEND | os.O_CREAT), "ab")
     if entry is not None:
         os.fchown(file.fileno(), entry.pw_uid, entry.pw_gid)
     return file

@@ -8,7 +8,7 @@ Data are only renamed, never copied. The record says what is about to happen, so
 a crash interrupted. Earlier releases ignore these files.
 
 Data come back through a *claim*: the next volume on that disk whose persistence id begins with the claim starts with
-them. This is the only way for a MOUNT disk, whose trash must be gone before a task gets the disk.
+them. This is the only way for a MOUNT disk, which gets no other volume while it holds trash.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ import os
 import secrets
 import shutil
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from enum import StrEnum
@@ -27,7 +27,6 @@ from pathlib import Path
 import msgspec
 from msgspec import field
 
-from mesosctl.runtime.agent.containerizer.base import MB
 from mesosctl.runtime.agent.containerizer.disk import used_bytes
 from mesosctl.runtime.agent.journal import save
 from mesosctl.runtime.agent.reserve import Reserve
@@ -75,14 +74,6 @@ class Entry:
     is_stuck: bool = False
     """Its volume is destroyed, but the data could not be moved."""
     _used: int | None = None
-
-    @property
-    def reserved_bytes(self) -> float:
-        return self.record.volume.scalar.value * MB if self.record.volume.scalar else 0.0
-
-    @property
-    def is_measured(self) -> bool:
-        return self._used is not None
 
     def used_bytes(self) -> int:
         """Measure the data. That is done once, because they no longer change."""
@@ -156,8 +147,8 @@ class Trash:
                 self._set_claim(other, "")
         self._set_claim(entry, prefix)
 
-    def hand_over(self, volume: Resource) -> None:
-        """Prepare the directory of a live volume: give it the data that are claimed for it, and no other entry's."""
+    def claimed_for(self, volume: Resource) -> Entry | None:
+        """Return the entry whose data wait for this volume."""
         path, disk = volume_path(self._work_dir, volume), disk_root(self._work_dir, volume)
         claimed = [
             entry
@@ -168,10 +159,31 @@ class Trash:
             and entry.path.exists()
             and (entry.state is EntryState.RESTORING or not (has_data(path) if entry.record.inside else path.exists()))
         ]
-        if claimed:
-            self._move_out(max(claimed, key=lambda entry: len(entry.record.claim)), path)
+        return max(claimed, key=lambda entry: len(entry.record.claim), default=None)
+
+    def in_the_way_of(self, volume: Resource) -> Entry | None:
+        """Return an entry whose data lie in the directory of a new volume, and are not meant for it."""
+        path, claimed = volume_path(self._work_dir, volume), self.claimed_for(volume)
+        return next((entry for entry in self._in_place() if entry.origin == path and entry is not claimed), None)
+
+    def occupied_disks(self) -> set[Path]:
+        """Return the MOUNT disks that hold trash. One with a claim is left out: its volume has yet to be created."""
+        return {entry.disk for entry in self._in_place() if entry.record.inside and not entry.record.claim}
+
+    def _in_place(self) -> list[Entry]:
+        """Return the entries that are worth keeping, and whose data are still within the directory of their volume."""
+        moving = [entry for entry in self.entries(EntryState.MOVING) if has_data(entry.origin) or has_data(entry.path)]
+        inside = [entry for entry in self.entries(EntryState.KEPT) if entry.record.inside]
+        return [entry for entry in moving + inside if entry.record.expires > self._now()]
+
+    def hand_over(self, volume: Resource) -> None:
+        """Give a live volume the data that are claimed for it, and delete expired entries in its directory."""
+        if claimed := self.claimed_for(volume):
+            self._move_out(claimed, volume_path(self._work_dir, volume))
         for entry in self.entries(*EntryState):
-            if entry.origin == path and (entry.record.inside or entry.state is EntryState.MOVING):
+            is_over = entry.state is EntryState.PURGING or entry.record.expires <= self._now()
+            is_within = entry.record.inside or entry.state is EntryState.MOVING
+            if is_over and is_within and entry.origin == volume_path(self._work_dir, volume):
                 self.purge(entry)
 
     def settle(self, live: Iterable[Resource]) -> None:
@@ -191,7 +203,7 @@ class Trash:
 
     def condemn(self, entry: Entry) -> None:
         """Take an entry out of the trash for good. `erase` then frees its space."""
-        if entry.state is EntryState.MOVING and entry.origin.is_dir():
+        if entry.state is EntryState.MOVING and os.path.isdir(entry.origin):
             log.info("Removing the persistent volume %s", entry.origin)
             for path in _content(entry.origin) if entry.record.inside else [entry.origin]:
                 shutil.rmtree(path) if path.is_dir() and not path.is_symlink() else path.unlink()
@@ -210,21 +222,6 @@ class Trash:
     def purge(self, entry: Entry) -> None:
         self.condemn(entry)
         self.erase(entry)
-
-    def fit(self, room: Mapping[Path, float]) -> None:
-        """Purge entries until those of each disk take no more than its bytes in `room`.
-
-        An entry counts with at most the size of its volume, so it only gives way to space that is granted anew.
-        """
-        for disk, allowed in room.items():
-            entries = [each for each in self.disposable() if each.disk == disk]
-            if sum(entry.reserved_bytes for entry in entries) <= allowed:
-                continue
-            sizes = {entry: min(entry.used_bytes(), entry.reserved_bytes) for entry in entries}
-            for entry in entries:
-                if sum(sizes.values()) > max(allowed, 0):
-                    del sizes[entry]
-                    self.purge(entry)
 
     def overdue(self, headroom: float) -> Entry | None:
         """Return the next entry to delete: an expired one, or one on a disk of which less than `headroom` is free."""
@@ -283,7 +280,7 @@ class Trash:
 
 def has_data(directory: Path) -> bool:
     """Check whether a directory holds anything but trash."""
-    return directory.is_dir() and any(_content(directory))
+    return os.path.isdir(directory) and any(_content(directory))
 
 
 def _content(directory: Path) -> list[Path]:

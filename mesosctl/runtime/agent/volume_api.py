@@ -1,6 +1,7 @@
 """The routes with which operators see an agent's persistent volumes, and restore or purge those in its trash.
 
     GET  /volumes[?measure=true]
+    GET  /set-aside
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
     POST /trash/purge       {"entry": ID}
 
@@ -19,6 +20,7 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
+from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.runtime.agent.containerizer.disk import used_bytes
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorState
@@ -58,6 +60,7 @@ class VolumeApi:
     def routes(self) -> list[web.RouteDef]:
         return [
             view_route("/volumes", self._list),
+            view_route("/set-aside", self._set_aside),
             web.post("/trash/restore", self._restore),
             web.post("/trash/purge", self._purge),
         ]
@@ -82,6 +85,16 @@ class VolumeApi:
         for view in (*live, *trashed):
             view["used_bytes"] = sizes.get(view["path"])
         return {"retention": self._keeper.retention, "volumes": live, "trash": trashed}
+
+    def _set_aside(self, request: web.Request) -> SetAsideItems:
+        permit = permit_of(request)
+        return SetAsideItems(
+            tuple(
+                SetAside("volume", persistence_id(unusable.volume), unusable.reason)
+                for unusable in self._agent.set_aside
+                if permit.allows("view_roles", role_of(unusable.volume))
+            )
+        )
 
     async def _restore(self, request: web.Request) -> web.Response:
         """Nothing is awaited between the checks and the change, so no task can start in between."""
@@ -140,7 +153,9 @@ class VolumeApi:
         return volume
 
     def _volumes(self) -> list[Resource]:
-        return list(filter(is_volume, self._agent.checkpointed))
+        """Return the volumes that exist."""
+        unusable = [item.volume for item in self._agent.set_aside]
+        return [resource for resource in self._agent.checkpointed if is_volume(resource) and resource not in unusable]
 
     def _path(self, volume: Resource) -> Path:
         return volume_path(self._keeper.work_dir, volume)

@@ -4,20 +4,20 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import os
 import shutil
-from collections import defaultdict
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META
-from mesosctl.runtime.agent.containerizer.base import MB
+from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name
 from mesosctl.runtime.agent.journal import save
+from mesosctl.runtime.agent.records import UnusableVolume
 from mesosctl.runtime.agent.reserve import ENOUGH
 from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
-from mesosctl.runtime.agent.volumes import disk_root, is_volume, persistence_id, volume_path
+from mesosctl.runtime.agent.volumes import is_volume, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
@@ -52,11 +52,32 @@ class VolumeKeeper:
         known, staying = self._by_identity(before), self._by_identity(now)
         self.trash.settle(known.values())  # the last checkpoint may have failed
         for identity, volume in known.items():
-            if identity not in staying:
+            if identity not in staying and os.path.isdir(volume_path(self.work_dir, volume)):
                 self.trash.announce(volume, self.retention)
 
+    def prepare(self, before: Iterable[Resource], now: Iterable[Resource]) -> list[UnusableVolume]:
+        """Create the directories of volumes, after `release`. Returns those for which that fails, and never raises."""
+        known, unusable = self._by_identity(before), []
+        for identity, volume in self._by_identity(now).items():
+            try:
+                self._create(volume, is_new=identity not in known)
+            except (OSError, ValueError) as error:
+                log.error("Setting the persistent volume %s aside: %s", persistence_id(volume), error)
+                unusable.append(UnusableVolume(volume, str(error)))
+        return unusable
+
+    def _create(self, volume: Resource, *, is_new: bool) -> None:
+        path = volume_path(self.work_dir, volume)
+        if not is_whole_disk(volume) and not is_file_name(persistence_id(volume)):
+            raise ValueError(f"its id must be a valid name of a directory, of at most {NAME_BYTES} bytes")
+        if is_new and (entry := self.trash.in_the_way_of(volume)):
+            raise ValueError(f"{path} holds the entry {entry.id} of the trash; restore or purge it")
+        path.parent.mkdir(parents=True, exist_ok=True)
+        if not (is_new and self.trash.claimed_for(volume)):  # those data become the directory
+            path.mkdir(exist_ok=True)
+
     def keep(self, before: Iterable[Resource], now: Iterable[Resource]) -> None:
-        """Move the released volumes to the trash, and create the directories of new ones."""
+        """Move the released volumes to the trash, and give new ones the data that are claimed for them."""
         known, volumes = self._by_identity(before), self._by_identity(now)
         for entry in self.trash.entries(EntryState.MOVING):
             try:
@@ -67,9 +88,10 @@ class VolumeKeeper:
         for (path, _), volume in volumes.items():
             try:
                 self.trash.hand_over(volume)
-            except OSError as error:
+            except (OSError, ValueError) as error:
                 log.error("Cannot prepare the persistent volume %s: %s", path, error)
-            path.mkdir(parents=True, exist_ok=True)
+            with suppress(OSError, ValueError):  # `prepare` reports it
+                self._create(volume, is_new=False)
         if volumes.keys() != known.keys():
             self._note_creation(volumes.keys() - known.keys(), volumes)
 
@@ -83,17 +105,6 @@ class VolumeKeeper:
         finally:
             self.trash.settle((volume,))
             volume_path(self.work_dir, volume).mkdir(parents=True, exist_ok=True)
-
-    def make_room(self, total: Iterable[Resource], granted: Iterable[Resource]) -> None:
-        """Purge what the trash holds beyond the disk space that is not granted. `total`: the agent's resources."""
-        if not self.trash.disposable():
-            return
-        room: dict[Path, float] = defaultdict(float)
-        for sign, resources in ((1, total), (-1, granted)):
-            for each in resources:
-                if each.name == "disk" and each.scalar:
-                    room[disk_root(self.work_dir, each)] += sign * each.scalar.value * MB
-        self.trash.fit(room)
 
     def free_full_disk(self) -> None:
         """Purge the oldest entries in the work directory until an agent has room to start."""
@@ -120,9 +131,6 @@ class VolumeKeeper:
         while entry := self.trash.overdue(self._headroom):
             self.trash.condemn(entry)
             await asyncio.to_thread(self.trash.erase, entry)
-        for entry in self.trash.entries(EntryState.KEPT):
-            if not entry.is_measured:  # now, so that `make_room` need not do it while a task waits
-                await asyncio.to_thread(entry.used_bytes)
 
     def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
         """The directory alone does not identify a volume: all volumes of a MOUNT disk have the same."""

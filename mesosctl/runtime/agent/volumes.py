@@ -10,10 +10,12 @@ from __future__ import annotations
 import os
 import pwd
 import shutil
-from collections.abc import Iterable
+import stat
+from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from mesosctl.runtime.agent.posix_acl import admit
+from mesosctl.runtime.agent.sandbox import link_within
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 
@@ -33,6 +35,22 @@ def persistence_id(volume: Resource) -> str:
 def role_of(volume: Resource) -> str:
     (role,) = Resources.of([volume]).reservations()
     return role
+
+
+def volume_key(volume: Resource) -> tuple[str, str]:
+    """Return what identifies a volume on its agent."""
+    return role_of(volume), persistence_id(volume)
+
+
+def without_volumes(resources: Iterable[Resource], keys: Collection[tuple[str, str]]) -> tuple[Resource, ...]:
+    """Return checkpointed resources as they were before these volumes were created. Their reservations stay."""
+    left: list[Resource] = []
+    for resource in resources:
+        if is_volume(resource) and volume_key(resource) in keys:
+            left += Resources.of([resource]).without_volumes().checkpointed().messages()
+        else:
+            left.append(resource)
+    return tuple(left)
 
 
 def is_whole_disk(disk: Resource) -> bool:
@@ -68,11 +86,7 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         if os.path.isabs(name) or ".." in Path(name).parts or not Path(name).parts:
             raise ValueError(f"The path '{name}' of a persistent volume must be within the sandbox")
         source = _hand_over(volume_path(work_dir, resource), user)
-        link = Path(sandbox, name)
-        if link.is_symlink() and link.readlink() == source:
-            continue
-        link.parent.mkdir(parents=True, exist_ok=True)
-        link.symlink_to(source)
+        link_within(sandbox, Path(sandbox, name), source)
 
 
 def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> list[str]:
@@ -89,6 +103,11 @@ def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         mode = "ro" if volume.mode is Volume.Mode.RO else "rw"
         binds.append(f"{source}:{os.path.join(sandbox, volume.container_path)}:{mode}")
     return binds
+
+
+def close_volume(volume: Path) -> None:
+    """Take all rights from accounts other than its owner, its group and those that were admitted. Raises OSError."""
+    volume.chmod(stat.S_IMODE(volume.stat().st_mode) & ~stat.S_IRWXO)
 
 
 def _hand_over(volume: Path, user: str | None) -> Path:

@@ -22,6 +22,7 @@ from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.runtime.sandbox_files import directory_in_sandbox
 
 
 class AgentCallError(Exception):
@@ -105,10 +106,9 @@ class DefaultProgram(AgentLink):
         except _FAILURES as error:
             self._executor.launch_failed(container_id, str(error))
             return
-        with suppress(OSError):  # for people who look for the sandbox of a task
-            link = self._sandbox / TASKS / task.task_id.value
-            link.parent.mkdir(exist_ok=True)
-            link.symlink_to(self._sandbox / CONTAINERS / container_id.value)
+        # for people who look for the sandbox of a task
+        with suppress(OSError), directory_in_sandbox(str(self._sandbox), TASKS, create=True) as tasks:
+            (tasks / task.task_id.value).symlink_to(self._sandbox / CONTAINERS / container_id.value)
         self._executor.launched(container_id)
 
     async def _wait(self, container_id: ContainerID) -> None:

@@ -45,6 +45,7 @@ from mesosctl.runtime.executor.user import become
 from mesosctl.runtime.fetcher.plan import PLAN
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.executor import Event
+from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 COLLECT_AFTER = 10_000
 """New objects before Python collects garbage. An executor creates fewer until its task runs, and a collection would
@@ -187,9 +188,10 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
         for each in inherited:
             each.close()
-        os.chdir(request.directory)
+        with directory_in_sandbox(request.directory) as sandbox:
+            os.chdir(sandbox)
         for number, name in ((1, "stdout"), (2, "stderr")):
-            file = os.open(name, os.O_WRONLY | os.O_APPEND | os.O_NOFOLLOW)
+            file = open_in_sandbox(".", name, os.O_WRONLY | os.O_APPEND)
             os.dup2(file, number)
             os.close(file)
         enter(request.preparation)

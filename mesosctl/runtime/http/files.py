@@ -6,6 +6,7 @@ symbolic links resolved. Behaviour and messages are Apache Mesos' (src/files/fil
 
 from __future__ import annotations
 
+import errno
 import grp
 import os
 import pwd
@@ -13,15 +14,17 @@ import re
 import stat
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from pathlib import PurePosixPath
+from pathlib import Path, PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.runtime.authorization import ANYTHING, Permit
 from mesosctl.runtime.protocol.basics import FileInfo, TimeInfo
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 MAX_READ_BYTES = 16 * os.sysconf("SC_PAGE_SIZE")
 """The most bytes of a file in one answer."""
+_NOT_A_FILE = (errno.EINVAL, errno.ELOOP, errno.ENOTDIR)
 _TASK_LOG = re.compile(r"std(out|err)(\.[0-9]+)?")
 
 Needed = tuple[str, str | None]
@@ -57,16 +60,11 @@ class Files:
         found = self._resolve(path, permit)
         if not os.path.isdir(found.path):
             return []
-        infos = []
         try:
-            names = sorted(os.listdir(found.path))
+            with directory_in_sandbox(found.root, os.path.relpath(found.path, found.root)) as directory:
+                return list(_entries(directory, path, found.root))
         except OSError as error:
             raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
-        for name in names:
-            shown = os.fsencode(name).decode(errors="replace")  # names need not be valid text
-            with suppress(OSError):
-                infos.append(_info(f"{path.rstrip('/')}/{shown}", os.stat(os.path.join(found.path, name))))
-        return infos
 
     def read(self, path: str, offset: int, length: int | None, permit: Permit = ANYTHING) -> tuple[int, bytes]:
         """Return the size of a file and its bytes from `offset`: all, or `length`, at most MAX_READ_BYTES.
@@ -82,17 +80,16 @@ class Files:
     def open(self, path: str, purpose: str, permit: Permit = ANYTHING) -> Iterator[int]:
         """Open a regular file, and yield its descriptor. Raises Refusal (400, 403, 404)."""
         found = self._resolve(path, permit)
+        if os.path.isdir(found.path):
+            raise Refusal(400, f"Cannot {purpose} a directory.\n")
+        base = os.path.dirname(found.root) if found.path == found.root else found.root  # a log is attached itself
         try:
-            file = os.open(found.path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+            file = open_in_sandbox(base, os.path.relpath(found.path, base), os.O_RDONLY)
         except OSError as error:
+            if error.errno in _NOT_A_FILE:
+                raise _inaccessible(path) from None
             raise Refusal(400, f"Failed to open file at '{path}': {error.strerror}.\n") from None
         try:
-            mode = os.fstat(file).st_mode
-            if stat.S_ISDIR(mode):
-                raise Refusal(400, f"Cannot {purpose} a directory.\n")
-            # The path may have become a link in the meantime, so the opened file is checked.
-            if not stat.S_ISREG(mode) or not _is_below(os.readlink(f"/proc/self/fd/{file}"), found.root):
-                raise _inaccessible(path)
             yield file
         finally:
             os.close(file)
@@ -125,6 +122,18 @@ class Files:
                 break
             return Found(real, root)
         raise Refusal(404, "")
+
+
+def _entries(directory: Path, path: str, root: str) -> Iterator[FileInfo]:
+    """A link that leaves `root` is listed as a link: the size of its target may be that of a secret."""
+    for name in sorted(os.listdir(directory)):
+        shown = os.fsencode(name).decode(errors="replace")  # names need not be valid text
+        with suppress(OSError):
+            status = os.lstat(directory / name)
+            if stat.S_ISLNK(status.st_mode) and _is_below(target := os.path.realpath(directory / name), root):
+                with directory_in_sandbox(root, os.path.dirname(relative := os.path.relpath(target, root))) as parent:
+                    status = os.lstat(parent / os.path.basename(relative))
+            yield _info(f"{path.rstrip('/')}/{shown}", status)
 
 
 def _is_below(path: str, root: str) -> bool:

@@ -13,7 +13,7 @@ from mesosctl.runtime.agent.checkpoint import Forked
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.executor_api import invalid
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, FrameworkRecord, UnusableVolume
 from mesosctl.runtime.agent.recovery import RecoveredRun, find, forget
 from mesosctl.runtime.agent.sandbox import sandbox_path
 from mesosctl.runtime.protocol.basics import AgentID
@@ -286,6 +286,9 @@ class AgentProcess(Process):
         return None
 
     def release_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
+
+    def prepare_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> list[UnusableVolume]:
+        return []
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None: ...
 

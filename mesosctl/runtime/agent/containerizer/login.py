@@ -11,13 +11,14 @@ from __future__ import annotations
 import base64
 import binascii
 import json
+import os
 import re
 import subprocess
 from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 from mesosctl.runtime.protocol.resources import Image
+from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import secret_data
 
 Json = dict[str, Any]
@@ -29,6 +30,7 @@ _TOKEN = "<token>"
 """The user name of a login that is an identity token."""
 _SETTINGS = {"credHelpers", "credsStore"}
 """Keys of a configuration that may have no `auths`. Without any of them it is a list of logins, as in `.dockercfg`."""
+_LARGEST_CONFIG_BYTES = 2**20
 DOCKER_HUB = "https://index.docker.io/v1/"
 
 
@@ -47,7 +49,7 @@ def find_login(
             "serveraddress": registry,
         }
     given = secret_data(own.config, f"The image '{image}'").decode(errors="replace") if own and own.config else None
-    for config in (given, _read(Path(sandbox, ".docker/config.json")), _read(Path(sandbox, ".dockercfg"))):
+    for config in (given, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
         if config and (login := _login(_parse(config), registry)):
             return login
     if not agent_config:
@@ -62,9 +64,13 @@ def registry_of(image: str) -> str:
     return first if slash and ("." in first or ":" in first or first == "localhost") else DOCKER_HUB
 
 
-def _read(path: Path) -> str | None:
-    # A link could show the task a file that only the agent may read.
-    return path.read_text() if path.is_file() and not (path.is_symlink() or path.parent.is_symlink()) else None
+def _read(sandbox: str, path: str) -> str | None:
+    try:
+        file = open_in_sandbox(sandbox, path, os.O_RDONLY)
+    except OSError:
+        return None
+    with os.fdopen(file, "rb") as config:
+        return config.read(_LARGEST_CONFIG_BYTES).decode()
 
 
 def _parse(config: str) -> Json:

@@ -9,12 +9,13 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
 from mesosctl.runtime.agent.records import ExecutorRecord
-from mesosctl.runtime.agent.sandbox import directory_within
+from mesosctl.runtime.agent.sandbox import directory_within, link_within
 from mesosctl.runtime.agent.secret_files import SecretFiles, is_secret
 from mesosctl.runtime.executor.spawn import Mount
 from mesosctl.runtime.names import published
 from mesosctl.runtime.protocol.containers import RLimitInfo
 from mesosctl.runtime.protocol.resources import Volume
+from mesosctl.runtime.sandbox_files import open_in_sandbox
 
 _RLIMIT_LOCKS = 10
 """Missing in Python's module `resource`. Linux ignores this limit."""
@@ -73,9 +74,7 @@ class VolumesIsolator(Isolator):
         for volume in container.volumes:
             path = volume.container_path
             if is_secret(volume) and not os.path.isabs(path):
-                link = _within(sandbox, path)
-                with directory_within(executor.directory, link.parent) as directory:
-                    (directory / link.name).symlink_to(secrets[path])
+                link_within(executor.directory, _within(sandbox, path), secrets[path])
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
@@ -92,7 +91,7 @@ def _mount(volume: Volume, source: Path, sandbox: Path) -> Mount:
             raise ValueError(f"Mount point '{target}' is an absolute path that does not exist on this agent")
     else:
         target = _within(sandbox, volume.container_path)
-        _make_like(target, source)
+        _make_like(sandbox, target, source)
     return Mount(str(source), str(target), read_only=volume.mode is Volume.Mode.RO)
 
 
@@ -114,8 +113,7 @@ def _source(volume: Volume, sandbox: Path) -> Path:
         raise ValueError(f"The volume at '{volume.container_path}' has no source")
     if not Path(path).is_absolute():
         source = _within(sandbox, path)
-        source.mkdir(parents=True, exist_ok=True)
-        _give(source, sandbox)
+        _make_for_owner(sandbox, source)
         return source
     if not Path(path).exists():
         raise ValueError(f"Path '{path}' does not exist on this agent")
@@ -131,20 +129,24 @@ def _within(sandbox: Path, path: str) -> Path:
     return found
 
 
-def _make_like(target: Path, source: Path) -> None:
+def _make_like(sandbox: Path, target: Path, source: Path) -> None:
     """Create a mount point: a directory or a file, like the source."""
-    if source.is_dir():
-        target.mkdir(parents=True, exist_ok=True)
-    else:
-        target.parent.mkdir(parents=True, exist_ok=True)
-        target.touch()
+    target = _resolved(sandbox, target)
+    with directory_within(str(sandbox), target if source.is_dir() else target.parent) as directory:
+        if not source.is_dir():
+            os.close(open_in_sandbox(str(directory), target.name, os.O_WRONLY | os.O_CREAT))
 
 
-def _give(path: Path, sandbox: Path) -> None:
-    """Make the owner of the sandbox the owner of a path."""
+def _make_for_owner(sandbox: Path, path: Path) -> None:
+    """Create a directory that belongs to the owner of the sandbox."""
     owner = sandbox.stat()
-    with suppress(PermissionError):
-        os.chown(path, owner.st_uid, owner.st_gid)
+    with directory_within(str(sandbox), _resolved(sandbox, path)) as directory, suppress(PermissionError):
+        os.chown(directory, owner.st_uid, owner.st_gid)
+
+
+def _resolved(sandbox: Path, path: Path) -> Path:
+    """Return a path without the links that stay within the sandbox. Raises ValueError for others."""
+    return sandbox / path.resolve().relative_to(sandbox.resolve())
 
 
 class PidNamespaceIsolator(Isolator):

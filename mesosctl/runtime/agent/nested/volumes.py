@@ -11,7 +11,7 @@ import os
 from collections.abc import Mapping
 from pathlib import Path
 
-from mesosctl.runtime.agent.sandbox import directory_within
+from mesosctl.runtime.agent.sandbox import directory_within, link_within
 from mesosctl.runtime.agent.secret_files import is_secret
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
@@ -47,8 +47,7 @@ def _link(volume: Volume, target: Path, outermost: str, sandbox: Path, owner: st
         with directory_within(outermost, target, owner):
             pass
     if link != target:
-        with directory_within(outermost, link.parent) as directory:
-            (directory / link.name).symlink_to(target.resolve() if target.is_symlink() else target)
+        link_within(outermost, link, target.resolve() if target.is_symlink() else target)
 
 
 def _target(volume: Volume, sandbox: Path, parent: Path | None) -> Path:
