@@ -45,9 +45,9 @@ def content_of(data: bytes, name: str) -> FileContent:
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:
-    """Whether a person sees other keys or types in the text than it has."""
+    """Whether a person sees other keys, types or words in the text than it has."""
     try:
-        return _shape(written) != _shape(documents(as_it_looks(text), name))
+        return _appearance(written) != _appearance(documents(as_it_looks(text), name))
     except UsageError:
         return False
 
@@ -65,10 +65,10 @@ def _text(data: bytes, name: str) -> str:
     return text
 
 
-def _shape(value: object) -> object:
-    """The keys and types of a document, without its values."""
+def _appearance(value: object) -> object:
+    """A document without the differences that invisible characters make within a text value."""
     if isinstance(value, dict):
-        return {key: _shape(item) for key, item in value.items()}
+        return {key: _appearance(item) for key, item in value.items()}
     if isinstance(value, list):
-        return [_shape(item) for item in value]
-    return type(value)
+        return [_appearance(item) for item in value]
+    return as_it_looks(value).split() if isinstance(value, str) else repr(value)
