@@ -84,10 +84,30 @@ hosts:
     # ZooKeeper's persistent id (myid) of the host; never change or reuse one. (1-255)
     # For instance: 1
     zookeeper_id: 1
+    # Its zone, which the constraint `@zone` refers to.
+    # For instance: fra-1
+    zone: null
+    # Its region, which the constraint `@region` refers to.
+    # For instance: fra
+    region: null
     # Agent attributes, in addition to `mesos.agent.attributes`.
+    # For instance: {rack: r1}
     attributes: {}
     # Agent resources, in addition to `mesos.agent.resources`.
+    # For instance: {mem: 4096}
     resources: {}
+    # Flags of its agent, in addition to `mesos.agent.flags`.
+    # For instance: {gc_delay: 2days}
+    flags: {}
+    # In place of `mesos.agent.work_dir`.
+    # For instance: /srv/mesos
+    work_dir: null
+    # In place of `mesos.agent.containerizers`. (docker, mesos)
+    # For instance: [mesos]
+    containerizers: null
+    # In place of `mesos.agent.disks`.
+    # For instance: [{path: /mnt/db, type: mount}, {path: /srv/volumes, type: path, size: 200GB}]
+    disks: null
   node2:
     address: 192.0.2.12
     roles: [zookeeper, master, marathon]
@@ -102,6 +122,10 @@ hosts:
   node5:
     address: 192.0.2.15
     roles: [agent]
+
+# Settings of single hosts, and of named sets of hosts, that differ from `mesos.agent`.
+# For instance: {databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}
+host_settings: {}
 
 # The HTTP proxy. (one address for http and https)
 proxy:
@@ -229,6 +253,12 @@ docker:
   # runtime.
   # For instance: {registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}
   logins: {}
+  # Registries that are asked for the images of Docker Hub first.
+  # For instance: [https://mirror.example.com:5000]
+  mirrors: []
+  # For a registry or mirror with a private certificate authority, the file with that authority.
+  # For instance: {registry.example.com: registry-ca.pem}
+  authorities: {}
 
 # Java for ZooKeeper and Marathon.
 java:
@@ -342,6 +372,9 @@ mesos:
     # Further flags of mesos-agent, without dashes.
     # For instance: {executor_registration_timeout: 5mins}
     flags: {}
+    # Further disks for persistent volumes.
+    # For instance: [{path: /mnt/db, type: mount}, {path: /srv/volumes, type: path, size: 200GB}]
+    disks: []
   # Who must authenticate with Mesos. Without this, anyone may do anything.
   authentication: null
   # authentication:

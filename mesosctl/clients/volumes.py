@@ -86,7 +86,7 @@ def ask_agents(cluster: Cluster, connect: Connect, hosts: Sequence[Host] | None 
                 server.close()
         except MesosctlError as error:
             return AgentReport(host.name, error=error)
-        return report_of(host.name, state, cluster.mesos.agent.work_dir)
+        return report_of(host.name, state, cluster.agent(host).work_dir)
 
     agents = [host for host in (cluster.hosts if hosts is None else hosts) if host.has(Role.AGENT)]
     with ThreadPoolExecutor(PARALLEL) as pool:

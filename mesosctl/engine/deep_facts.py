@@ -49,7 +49,7 @@ def data_folders(cluster: Cluster, host: Host) -> list[str]:
     """The directories where the roles of a host keep data and logs, and where mesosctl keeps replaced files."""
     found = ["/var/lib/mesosctl"]
     for component in components.of(host):
-        found += component.folders(cluster).all
+        found += component.folders(cluster, host).all
     return list(dict.fromkeys(found))
 
 

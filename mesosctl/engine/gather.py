@@ -22,6 +22,7 @@ from mesosctl.facts import (
     Facts,
     ListeningPort,
     Mount,
+    disks,
     docker,
     firewall,
     identity,
@@ -43,7 +44,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.service import LAUNCHER
 from mesosctl.tasks.tools import PROGRAMS
 
-TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos}
+TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos, "disks": disks}
 """Each is a module and a program of the package `facts`."""
 IDENTITY = ("identity", "authorities")
 """Programs that come last, and need no variables of their own."""
@@ -190,6 +191,7 @@ class FactsReader(PrintedValues):
             running=frozenset(self.all("running")),
             has_proxy_ca=bool(self.first("proxy_ca")),
             offline=bool(self.first("offline")),
+            disks=disks.read(self),
             docker_engine=docker.read(self),
             firewall=firewall.read(self),
             network=network.read(self),

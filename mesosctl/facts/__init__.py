@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import field
 
+from mesosctl.facts.disks import DiskFacts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.identity import IdentityFacts
@@ -148,6 +149,8 @@ class Facts:
     """mesosctl has put an authority of a proxy into the trust store."""
     offline: bool = False
     """It was installed from a bundle, because it reaches no package source."""
+    disks: Mapping[str, DiskFacts] = field(default_factory=dict)
+    """The declared data disks of an agent, and its work_dir, by path."""
     docker_engine: DockerFacts = field(default_factory=DockerFacts)
     firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
@@ -178,6 +181,7 @@ def assumed(family: str) -> Facts:
             selinux_config="enforcing",
             pythons=(("/usr/bin/python3.9", "3.9.18"),),
             libc="glibc 2.34",
+            docker_unit_files=("/etc/sysconfig/docker",),
             homes={"root": "/root"},
         )
     return Facts(

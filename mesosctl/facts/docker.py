@@ -48,7 +48,12 @@ class DockerFacts:
     config: str = "/etc/docker/daemon.json"
     """The daemon's configuration file, which need not exist."""
     settings: str | None = None
-    """Content of that file; None if it does not exist, or if live-restore is already on."""
+    """Content of that file; None if it does not exist, or if nothing needs it: live-restore is already on, and
+    mesosctl manages no mirrors."""
+    own_mirrors: tuple[str, ...] | None = None
+    """The registry mirrors that mesosctl has added to that file; None if it has no record of any."""
+    has_mirror_flag: bool = False
+    """The daemon has `--registry-mirror` on its command line."""
     containers: tuple[str, ...] = ()
     """The running containers, by the id of their Mesos task or by name; empty if live-restore is already on."""
     sources: tuple[AptSource, ...] = ()
@@ -70,7 +75,10 @@ class DockerFacts:
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """The shell variables that `facts/docker.sh` reads."""
     repository = cluster.docker.repository.partition("://")[2].rstrip("/")
-    return {"docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else ""}
+    return {
+        "docker_repository": f"{repository}/linux/" if host.has(Role.AGENT) else "",
+        "docker_mirrors": "1" if cluster.docker.mirrors and host.has(Role.AGENT) else "",
+    }
 
 
 def read(answer: PrintedValues) -> DockerFacts:
@@ -93,6 +101,8 @@ def read(answer: PrintedValues) -> DockerFacts:
         swarm=swarm not in ("", "inactive"),
         config=answer.first("docker_config") or known.config,
         settings=base64.b64decode(settings[0]).decode(errors="surrogateescape") if settings else None,
+        own_mirrors=tuple(answer.first("docker_own_mirrors").split()) if answer.all("docker_own_mirrors") else None,
+        has_mirror_flag=bool(answer.first("docker_mirror_flag")),
         containers=tuple(sorted(task or name for name, task in answer.pairs("docker_container"))),
         sources=tuple(AptSource(*words) for line in answer.all("docker_source") if len(words := line.split()) == 4),
         separate_client=bool(answer.first("docker_cli")),

@@ -1,6 +1,7 @@
 # shellcheck disable=SC2013,SC2016
 # Facts about the Docker engine of a host; read by docker.py. See host.sh for tell, note and the variables.
-# The head of the program sets docker_repository: Docker's repository without its scheme, or nothing.
+# The head of the program sets docker_repository: Docker's repository without its scheme, or nothing;
+# and docker_mirrors, which is not empty if the host is to have registry mirrors.
 
 # docker_installed: sets _engines, the installed engines among the usual packages of Debian as `NAME VERSION`, and _cli,
 # which is not empty if docker-cli is installed. It reads dpkg's database and then its journal, as dpkg-query does, which
@@ -95,7 +96,13 @@ docker_engine() {
 	[ -z "$_running" ] || "$_client" inspect --format '{{.Name}} {{range .Config.Env}}{{$word := split . "="}}{{if eq (index $word 0) "MESOS_TASK_ID"}}{{index $word 1}}{{end}}{{end}}' $_running 2>/dev/null |
 		sed "s|^/|$n docker_container |"
 }
+_pid=
 docker_engine
+if [ -n "$docker_mirrors" ] || [ -f "$S/docker-mirrors" ]; then
+	[ ! -f "$_config" ] || note docker_settings "$(base64 -w 0 <"$_config")"
+	[ ! -f "$S/docker-mirrors" ] || tell docker_own_mirrors "$(cat "$S/docker-mirrors")"
+	if grep -aqs -e --registry-mirror "/proc/${_pid:-0}/cmdline"; then note docker_mirror_flag 1; fi
+fi
 if [ -n "$docker_repository" ] && command -v apt-get >/dev/null; then
 	# each file by itself, because apt reads none if two contradict each other
 	for _file in $(grep -lsF -e "$docker_repository" /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources); do

@@ -34,7 +34,7 @@ from mesosctl.tasks.monitoring.component import UNDELIVERED
 from mesosctl.tasks.names.component import Resolvers
 from mesosctl.tasks.refusal import SHOWN
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
-from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, Verdict
+from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.text import plural
 
@@ -105,9 +105,9 @@ def effects(status: ClusterStatus) -> list[str]:
     ensemble = status.healths.get("ensemble")
     if status.disasters:
         return ["Running tasks are not affected, but none of them is replaced if it ends"]
-    if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.NO_QUORUM:
+    if isinstance(ensemble, Ensemble) and ensemble.verdict is EnsembleVerdict.NO_QUORUM:
         return ["ZooKeeper has lost its quorum: tasks keep running, but none is started or replaced"]
-    if isinstance(ensemble, Ensemble) and ensemble.verdict is Verdict.SPLIT:
+    if isinstance(ensemble, Ensemble) and ensemble.verdict is EnsembleVerdict.SPLIT:
         return [f"ZooKeeper has more than one leader ({', '.join(ensemble.leaders)}): their data are diverging"]
     return []
 

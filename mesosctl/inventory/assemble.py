@@ -9,11 +9,11 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory import editions, lists
+from mesosctl.inventory import editions, host_settings, lists
 from mesosctl.inventory.spec import OWN
 from mesosctl.inventory.spec_lists import LISTS
 from mesosctl.inventory.unnamed import provisional_name
-from mesosctl.model import NOTHING, Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
+from mesosctl.model import Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
 from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
@@ -46,6 +46,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
     hosts = tuple(_host(key, given, ssh, ids.get(key), stored) for key, given in declared.items())
+    hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
@@ -137,8 +138,6 @@ def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None, 
         ssh=own_ssh,
         host_keys=given.get("host_keys") or stored.lookup((address, name), own_ssh.port),
         zookeeper_id=zookeeper_id,
-        attributes=given.get("attributes", NOTHING),
-        resources=given.get("resources", NOTHING),
     )
 
 

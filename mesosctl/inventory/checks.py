@@ -7,9 +7,10 @@ itself.
 from __future__ import annotations
 
 import ipaddress
+from collections import Counter
 from contextlib import suppress
 
-from mesosctl.inventory import ports
+from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Clusterd
@@ -70,12 +71,15 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _zookeeper_credentials(cluster, reader)
     _paths(cluster, reader)
     _system_directories(cluster, reader)
+    _disks(cluster, reader)
+    host_settings.check(cluster, reader)
     _flags(cluster, reader)
     _clusterd(cluster, reader)
     _marathon_flags(cluster, reader)
-    _isolation(cluster, reader)
     _unsupported_flags(cluster, reader)
-    _task_variables(cluster, reader)
+    for section, flags in _agent_flags(cluster).items():
+        _isolation(cluster, section, flags, reader)
+        _task_variables(cluster, section, flags, reader)
     _volume_retention(cluster, reader)
     _task_limits(cluster, reader)
     _marathon_principal(cluster, reader)
@@ -272,15 +276,28 @@ def _zookeeper_credentials(cluster: Cluster, reader: SettingsReader) -> None:
             )
 
 
+def _work_dirs(cluster: Cluster) -> dict[KeyPath, str]:
+    """The work directories of agents, by the key that sets them."""
+    own = {host.origin("work_dir"): host.work_dir for host in cluster.hosts if host.work_dir}
+    return {("mesos", "agent", "work_dir"): cluster.mesos.agent.work_dir, **own}
+
+
+def _agent_flags(cluster: Cluster) -> dict[KeyPath, dict[str, str]]:
+    """The flags of agents, by the section whose key `flags` sets them."""
+    sections: dict[KeyPath, dict[str, str]] = {("mesos", "agent"): dict(cluster.mesos.agent.flags)}
+    for host in cluster.hosts:
+        for flag, value in host.flags.items():
+            sections.setdefault(host.origin("flags", flag)[:-2], {})[flag] = value
+    return sections
+
+
 def _paths(cluster: Cluster, reader: SettingsReader) -> None:
-    master, agent = ("mesos", "master", "work_dir"), ("mesos", "agent", "work_dir")
-    both = any(host.has(Role.MASTER) and host.has(Role.AGENT) for host in cluster.hosts)
-    if both and cluster.mesos.master.work_dir == cluster.mesos.agent.work_dir:
-        reader.complain(
-            agent if reader.given(agent) else master,
-            "master and agent of one host would share their work_dir",
-            involved=(master, agent),
-        )
+    master = ("mesos", "master", "work_dir")
+    for host in cluster.with_role(Role.MASTER):
+        if host.has(Role.AGENT) and cluster.mesos.master.work_dir == cluster.agent(host).work_dir:
+            agent = host.origin("work_dir")
+            message = "master and agent of one host would share their work_dir"
+            reader.complain(agent if reader.given(agent) else master, message, involved=(master, agent))
     if cluster.mesos.zk_path == cluster.marathon.zk_path and cluster.with_role(Role.MARATHON):
         own = ("marathon", "zk_path")
         mesos = ("mesos", "zk_path")
@@ -288,7 +305,7 @@ def _paths(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(own if reader.given(own) else mesos, message, involved=(own, mesos))
     for path, directory in (
         (master, cluster.mesos.master.work_dir),
-        (agent, cluster.mesos.agent.work_dir),
+        *_work_dirs(cluster).items(),
         (("zookeeper", "data_dir"), cluster.zookeeper.data_dir),
         (("zookeeper", "data_log_dir"), cluster.zookeeper.data_log_dir or ""),
     ):
@@ -310,22 +327,37 @@ def _alerts(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(path, message, severity=Severity.WARNING, expected=expected)
 
 
+def _service_directories(cluster: Cluster) -> list[tuple[KeyPath, str, Role]]:
+    """Key, path and role of each, except the agents' work_dir, which differs between hosts."""
+    zookeeper, mesos = cluster.zookeeper, cluster.mesos
+    directories = (
+        (("zookeeper", "data_dir"), zookeeper.data_dir, Role.ZOOKEEPER),
+        (("zookeeper", "data_log_dir"), zookeeper.data_log_dir, Role.ZOOKEEPER),
+        (("zookeeper", "log_dir"), zookeeper.log_dir, Role.ZOOKEEPER),
+        (("mesos", "log_dir"), mesos.log_dir, Role.MASTER),
+        (("mesos", "master", "work_dir"), mesos.master.work_dir, Role.MASTER),
+        (("monitoring", "data_dir"), cluster.settings(Monitoring).data_dir, Role.MONITORING),
+        (("ingress", "data_dir"), cluster.settings(Ingress).data_dir, Role.INGRESS),
+        (("names", "data_dir"), cluster.names.data_dir, Role.NAMES),
+    )
+    return [(path, directory, role) for path, directory, role in directories if directory]
+
+
+def _disks(cluster: Cluster, reader: SettingsReader) -> None:
+    if cluster.mesos.agent.disks or any(host.disks for host in cluster.hosts):
+        from mesosctl.inventory import disks
+
+        disks.check(cluster, _service_directories(cluster), (*_SYSTEM, *_SHARED), _VOLATILE, reader)
+
+
 def _system_directories(cluster: Cluster, reader: SettingsReader) -> None:
     """An error only where the directory cannot work: services that run as root can share one."""
-    zookeeper, mesos, monitoring = cluster.zookeeper, cluster.mesos, cluster.settings(Monitoring)
     has_logins = any(host.ssh.user != "root" for host in cluster.hosts)
     vital = (*_SYSTEM, "/home") if has_logins else _SYSTEM
-    for path, directory, role, is_root in (
-        (("zookeeper", "data_dir"), zookeeper.data_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
-        (("zookeeper", "data_log_dir"), zookeeper.data_log_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
-        (("zookeeper", "log_dir"), zookeeper.log_dir, Role.ZOOKEEPER, zookeeper.user == "root"),
-        (("mesos", "log_dir"), mesos.log_dir, Role.MASTER, True),
-        (("mesos", "master", "work_dir"), mesos.master.work_dir, Role.MASTER, True),
-        (("mesos", "agent", "work_dir"), mesos.agent.work_dir, Role.AGENT, True),
-        (("monitoring", "data_dir"), monitoring.data_dir, Role.MONITORING, False),
-        (("ingress", "data_dir"), cluster.settings(Ingress).data_dir, Role.INGRESS, True),
-        (("names", "data_dir"), cluster.names.data_dir, Role.NAMES, True),
-    ):
+    work_dirs = [(path, directory, Role.AGENT) for path, directory in _work_dirs(cluster).items()]
+    for path, directory, role in (*_service_directories(cluster), *work_dirs):
+        is_root = cluster.zookeeper.user == "root" if role is Role.ZOOKEEPER else role is not Role.MONITORING
+        service = "mesos" if role is Role.AGENT else path[0]
         if directory in (*_SYSTEM, *_SHARED) and cluster.with_role(role):
             parent = "/var/log" if path[-1] == "log_dir" else "/var/lib"
             is_impossible = directory in ("/proc", "/sys") or (directory in vital and not is_root)
@@ -333,7 +365,7 @@ def _system_directories(cluster: Cluster, reader: SettingsReader) -> None:
                 path,
                 f"{directory} belongs to the operating system",
                 severity=Severity.ERROR if is_impossible else Severity.WARNING,
-                expected=f"a directory used only by this service, such as {parent}/{path[0]}",
+                expected=f"a directory used only by this service, such as {parent}/{service}",
             )
 
 
@@ -348,6 +380,9 @@ def _flags(cluster: Cluster, reader: SettingsReader) -> None:
             if flag in flags:
                 message = f"every {program} would have the same `{flag}`"
                 reader.complain(("mesos", program, "flags", flag), message, involved=_roles(cluster.hosts))
+    own = [host.origin("flags", flag) for host in cluster.hosts for flag in _ONE_HOST_FLAGS if flag in host.flags]
+    for path in (path for path, hosts in Counter(own).items() if hosts > 1):
+        reader.complain(path, f"every agent of this set would have the same `{path[-1]}`")
 
 
 def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
@@ -357,10 +392,10 @@ def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
         reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
     if source != "bundled":
         return  # a tarball, a package of any name and a preinstalled Mesos may be Clusterd
-    for program, flags in (("master", cluster.mesos.master.flags), ("agent", cluster.mesos.agent.flags)):
+    for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
             reader.complain(
-                ("mesos", program, "flags", flag),
+                (*section, "flags", flag),
                 f"only Clusterd has the flag `{flag}`",
                 involved=(("distribution",),),
                 expected="no such flag, or `distribution: clusterd`",
@@ -378,8 +413,7 @@ def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
             reader.complain(place, f"Marathon has no flag `{flag}`", involved=(("distribution",),), suggestion=near)
 
 
-def _isolation(cluster: Cluster, reader: SettingsReader) -> None:
-    flags = cluster.mesos.agent.flags
+def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     value = flags.get("isolation", "")
     modules = cluster.distribution != "bundled" and ("modules" in flags or "modules_dir" in flags)
     if modules or value.startswith("file://"):
@@ -387,7 +421,7 @@ def _isolation(cluster: Cluster, reader: SettingsReader) -> None:
     for name in filter(None, (part.strip() for part in value.split(","))):
         if name not in ISOLATORS:
             near = nearest(name, ISOLATORS)
-            place = ("mesos", "agent", "flags", "isolation")
+            place = (*section, "flags", "isolation")
             reader.complain(place, f"unknown isolator `{name}`", expected=f"for instance {near}" if near else "")
 
 
@@ -395,21 +429,21 @@ def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
     """Warnings, not errors: the programs start with these flags, and existing inventories may have them."""
     if cluster.distribution != "bundled":
         return
-    for section, flags in (
-        (("mesos", "master"), cluster.mesos.master.flags),
-        (("mesos", "agent"), cluster.mesos.agent.flags),
-        (("marathon",), cluster.marathon.flags),
+    for program, section, flags in (
+        ("master", ("mesos", "master"), cluster.mesos.master.flags),
+        *(("agent", section, flags) for section, flags in _agent_flags(cluster).items()),
+        ("marathon", ("marathon",), cluster.marathon.flags),
     ):
-        for flag, subject, reason in unsupported_flags(section[-1], flags):
+        for flag, subject, reason in unsupported_flags(program, flags):
             message = f"the bundled runtime ignores {subject}: {reason}"
             reader.complain(
                 (*section, "flags", flag), message, involved=(("distribution",),), severity=Severity.WARNING
             )
 
 
-def _task_variables(cluster: Cluster, reader: SettingsReader) -> None:
+def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     flag = "executor_environment_variables"
-    text = cluster.mesos.agent.flags.get(flag)
+    text = flags.get(flag)
     if text is None or cluster.distribution != "bundled" or text.startswith("file://"):
         return
     import json  # few inventories need it, and validate starts faster without
@@ -419,7 +453,7 @@ def _task_variables(cluster: Cluster, reader: SettingsReader) -> None:
         if isinstance(variables, dict) and all(isinstance(value, str) for value in variables.values()):
             return
     reader.complain(
-        ("mesos", "agent", "flags", flag),
+        (*section, "flags", flag),
         f"agents ignore `{flag}`, because it is not a JSON object of strings",
         involved=(("distribution",),),
         severity=Severity.WARNING,
@@ -470,7 +504,7 @@ def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:
     if cluster.docker.logins and cluster.distribution != "bundled":
         message = "other distributions of Mesos show these logins among the agents' flags"
         reader.complain(("docker", "logins"), message, expected="the bundled runtime")
-    elif cluster.docker.logins and "docker_config" in cluster.mesos.agent.flags:
+    elif cluster.docker.logins and any("docker_config" in flags for flags in _agent_flags(cluster).values()):
         message = "the agents' flag docker_config would replace these logins"
         reader.complain(("docker", "logins"), message, expected="only one of the two")
 

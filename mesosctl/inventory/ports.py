@@ -54,10 +54,8 @@ def _offered(cluster: Cluster, host: Host, taken: dict[int, Port], reader: Setti
     """An agent must not offer to its tasks a port on which a service of the host listens."""
     if not host.has(Role.AGENT):
         return
-    own: KeyPath = ("hosts", host.name, "resources", "ports")
-    general: KeyPath = ("mesos", "agent", "resources", "ports")
-    path = own if "ports" in host.resources else general
-    text = {**cluster.mesos.agent.resources, **host.resources}.get("ports", "")
+    path = host.origin("resources", "ports")
+    text = cluster.agent(host).resources.get("ports", "")
     ranges = [(int(low), int(high)) for low, high in re.findall(r"(\d+)-(\d+)", text)]
     for number, port in sorted(taken.items()):
         if any(low <= number <= high for low, high in ranges):

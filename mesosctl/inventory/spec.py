@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl import model
-from mesosctl.inventory import editions, spec_lists
+from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.model import distribution
 from mesosctl.settings import flags
@@ -96,16 +96,7 @@ HOST = Section(
         "ZooKeeper's persistent id (myid) of the host; never change or reuse one.",
         example="1",
     ),
-    Key(
-        "attributes",
-        MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),
-        "Agent attributes, in addition to `mesos.agent.attributes`.",
-    ),
-    Key(
-        "resources",
-        MapOf(form.RESOURCE, form.RESOURCE_VALUE),
-        "Agent resources, in addition to `mesos.agent.resources`.",
-    ),
+    *host_settings.OVERRIDES,
 )
 
 LIMITS = Section(
@@ -176,6 +167,18 @@ DOCKER = Section(
         MapOf(form.REGISTRY, REGISTRY_LOGIN, "a mapping of registries to logins"),
         "Logins with which agents pull images, by registry; Docker Hub is docker.io. Needs the bundled runtime.",
         example="{registry.example.com: {username: deploy, password: env:REGISTRY_PASSWORD}}",
+    ),
+    Key(
+        "mirrors",
+        ListOf(form.MIRROR, example="https://mirror.example.com"),
+        "Registries that are asked for the images of Docker Hub first.",
+        example="[https://mirror.example.com:5000]",
+    ),
+    Key(
+        "authorities",
+        MapOf(form.REGISTRY, form.AUTHORITIES, "a mapping of registries to files with certificates"),
+        "For a registry or mirror with a private certificate authority, the file with that authority.",
+        example="{registry.example.com: registry-ca.pem}",
     ),
 )
 
@@ -260,7 +263,7 @@ AGENT = Section(
     Key("work_dir", form.DIRECTORY, "Directory of sandboxes and checkpoints; must survive a reboot.", common=True),
     Key(
         "containerizers",
-        ListOf(Choice({word: word for word in ("docker", "mesos")}), minimum=1, example="docker, mesos"),
+        host_settings.CONTAINERIZERS,
         "Containerizers, in order of preference.",
     ),
     Key(
@@ -283,6 +286,7 @@ AGENT = Section(
         example="{executor_registration_timeout: 5mins}",
         common=True,
     ),
+    host_settings.DISKS,
 )
 
 AUTHENTICATION = Section(
@@ -464,6 +468,13 @@ INVENTORY = Section(
         "The hosts by name, each with its roles.",
         default=model.NOTHING,
         example="{node1: {roles: [master]}}",
+    ),
+    Key(
+        host_settings.KEY,
+        host_settings.HOST_SETTINGS,
+        "Settings of single hosts, and of named sets of hosts, that differ from `mesos.agent`.",
+        default=model.NOTHING,
+        example="{databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}",
     ),
     Key("proxy", PROXY, PROXY.doc, common=True),
     Key("selinux", Choice({str(mode): mode for mode in model.SelinuxMode}), "SELinux mode.", common=True),

@@ -109,6 +109,23 @@ class Ssh:
     """Seconds."""
 
 
+class DiskType(StrEnum):
+    PATH = "path"
+    """A directory that several volumes share."""
+    MOUNT = "mount"
+    """A file system that one volume gets whole."""
+
+
+@frozen(kw_only=True)
+class Disk:
+    """A place for an agent's persistent volumes outside its work_dir."""
+
+    path: str
+    type: DiskType
+    size: int | None = None
+    """Megabytes. None: those of the file system."""
+
+
 @frozen(kw_only=True)
 class Host:
     """A machine. The cluster and the operator call it `name`, the others connect to `address`."""
@@ -125,6 +142,16 @@ class Host:
     """Agent attributes, merged over `mesos.agent.attributes`."""
     resources: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     """Agent resources in Mesos' own notation, e.g. {"cpus": "4", "ports": "[31000-32000]"}; merged likewise."""
+    flags: Mapping[str, str] = field(default_factory=_nothing, hash=False)
+    """Flags of its agent; merged likewise."""
+    work_dir: str | None = None
+    """None: that of `mesos.agent`, as for the next two. `Cluster.agent` has the settings in effect."""
+    containerizers: tuple[str, ...] | None = None
+    disks: tuple[Disk, ...] | None = None
+    zone: str | None = None
+    region: str | None = None
+    origins: Mapping[tuple[str, ...], tuple[str, ...]] = field(default_factory=dict, compare=False)
+    """For each of these settings that the host has, the key of the inventory that gives it."""
     certificate: str = ""
     """For TLS of Mesos, as PEM; "" without TLS."""
     key: Secret | None = None
@@ -133,6 +160,10 @@ class Host:
 
     def has(self, role: Role) -> bool:
         return role in self.roles or (role is Role.NAMES and self.with_names and Role.AGENT in self.roles)
+
+    def origin(self, *setting: str) -> tuple[str, ...]:
+        """The key of the inventory from which its agent has a setting, such as `"flags", "isolation"`."""
+        return self.origins.get(setting, ("mesos", "agent", *setting))
 
     @property
     def is_server(self) -> bool:
@@ -228,6 +259,10 @@ class DockerSettings:
     """Address of the repository's signing key; None: the one below `repository`."""
     logins: Mapping[str, RegistryLogin] = field(default_factory=lambda: MappingProxyType({}), hash=False)
     """By the registry's host, with its port if images name one."""
+    mirrors: tuple[str, ...] = ()
+    """Addresses of registries that are asked for the images of Docker Hub first."""
+    authorities: Mapping[str, str] = field(default_factory=_nothing, hash=False)
+    """The certificates that verify a registry, as PEM. Its key is as in `logins`."""
 
 
 @frozen(kw_only=True)
@@ -354,6 +389,7 @@ class MesosAgent:
     resources: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     flags: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     """Further flags of mesos-agent, without dashes."""
+    disks: tuple[Disk, ...] = ()
 
 
 @frozen(kw_only=True)
@@ -528,6 +564,19 @@ class Cluster:
     def with_role(self, role: Role) -> tuple[Host, ...]:
         """The hosts that have a role, in the inventory's order."""
         return tuple(host for host in self.hosts if host.has(role))
+
+    def agent(self, host: Host) -> MesosAgent:
+        """The settings of a host's agent: those of `mesos.agent`, and over them the host's own."""
+        general = self.mesos.agent
+        return MesosAgent(
+            port=general.port,
+            work_dir=host.work_dir or general.work_dir,
+            containerizers=host.containerizers or general.containerizers,
+            attributes={**general.attributes, **host.attributes},
+            resources={**general.resources, **host.resources},
+            flags={**general.flags, **host.flags},
+            disks=general.disks if host.disks is None else host.disks,
+        )
 
     def settings(self, section: type[Settings]) -> Settings:
         """The settings of a component with its own section of the inventory, or the defaults."""

@@ -23,12 +23,12 @@ def at_stake(context: Context) -> list[Holdings]:
     if running:
         with context.apis() as apis:
             reports = {agent.host: agent for agent in apis.trash().holdings(running, measure=True)}
-    holdings = []
+    cluster, holdings = context.cluster, []
     for name, host_facts in facts.items():
         report = reports.get(name)
         if report is None or report.error:
             report = _on_disk(name, host_facts, report.error if report else None)
-        directories = work_dir(host_facts.mesos.agent) or (context.cluster.mesos.agent.work_dir,)
+        directories = work_dir(host_facts.mesos.agent) or (cluster.agent(cluster.host(name)).work_dir,)
         holdings.append(replace(report, work_dir=directories[0]))
     return holdings
 

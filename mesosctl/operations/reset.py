@@ -158,10 +158,10 @@ class DataFolder(NamedTuple):
 
 
 def _data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [_emptied(path, folder) for path, folder in _folders(cluster, facts).items()]
+    return [_emptied(path, folder) for path, folder in _folders(cluster, host, facts).items()]
 
 
-def _folders(cluster: Cluster, facts: Facts) -> dict[str, DataFolder]:
+def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
     """The folders of all components, in the present configuration and in the inventory."""
     folders: dict[str, DataFolder] = {}
 
@@ -173,7 +173,7 @@ def _folders(cluster: Cluster, facts: Facts) -> dict[str, DataFolder]:
 
     for component in COMPONENTS:
         installed = component.service in facts.mesos.installed
-        declared, present = component.folders(cluster), component.folders_in_use(facts)
+        declared, present = component.folders(cluster, host), component.folders_in_use(facts)
         add(declared.data, component.entries.data, is_in_use=False)
         add(present.data, component.entries.data, is_in_use=installed)
         add((*present.logs, *declared.logs), component.entries.logs, is_in_use=installed)
@@ -219,7 +219,7 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
     found: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
     found.append(ServiceRemoved(name="docker", manager=facts.init))
-    found += [Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, facts).items()]
+    found += [Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()]
     for component in COMPONENTS:
         found += component.leftovers(cluster, host, facts)
     known = {item.id for item in present if not isinstance(item, Command) or item.revert}

@@ -173,6 +173,17 @@ def http_url(text: str) -> str:
     return text.rstrip("/")
 
 
+def mirror(text: str) -> str:
+    """The address of a registry mirror. Older versions of Docker do not start with one that has a path."""
+    address = http_url(text)
+    server = "/".join(address.split("/")[:3])
+    if address != server:
+        raise Wrong("the address of a mirror cannot have a path", server)
+    if not re.fullmatch(rf"https?://({_HOSTNAME}|\[[0-9A-Fa-f:]+\])(:[0-9]{{1,5}})?", address):
+        raise Wrong
+    return address
+
+
 def tarball(text: str) -> str:
     """A path or an http(s) address of a tarball."""
     if "://" in text:
@@ -400,6 +411,7 @@ ZK_USER = Text("a user name")
 REGISTRY = Text("a registry as it appears in image names, such as registry.example.com:5000", rf"{_HOSTNAME}(:[0-9]+)?")
 REGISTRY_USER = Text("a user name")
 HTTP_URL = Text("an http or https address", parse=http_url)
+MIRROR = Text("an address such as https://mirror.example.com:5000", parse=mirror)
 PACKAGE = Text("a package name", r"[A-Za-z0-9][A-Za-z0-9.+_:~-]*(=[A-Za-z0-9.+_:~-]+)?")
 REPOSITORY = Text(
     "an http or https address, for apt with suite and components", r"https?://[^\s\[\]]+( [A-Za-z0-9./_-]+)*"

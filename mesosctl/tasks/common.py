@@ -64,7 +64,7 @@ def configuration_directory(cluster: Cluster) -> str:
 
 def agent_hostname(cluster: Cluster, host: Host) -> str:
     """The name under which a host's agent registers."""
-    return cluster.mesos.agent.flags.get("hostname") or (host.name if cluster.hosts_file else host.address)
+    return cluster.agent(host).flags.get("hostname") or (host.name if cluster.hosts_file else host.address)
 
 
 @once_per_cluster

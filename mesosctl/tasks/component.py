@@ -55,7 +55,7 @@ class Component:
     """The stage of `bootstrap` that starts it."""
     group: str
     """Its group and its role in Ansible."""
-    folders: Callable[[Cluster], Folders]
+    folders: Callable[[Cluster, Host], Folders]
     entries: Entries
     folders_in_use: Callable[[Facts], Folders] = lambda facts: Folders()
     """The folders in the host's present configuration, whatever the inventory declares now."""

@@ -142,7 +142,7 @@ def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
     """The ranges that a host's agent offers to tasks. Marathon connects to them for its health checks."""
     if not host.has(Role.AGENT):
         return
-    resources = {**cluster.mesos.agent.resources, **host.resources}
+    resources = cluster.agent(host).resources
     offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
     path, callers = ("mesos", "agent", "resources", "ports"), frozenset({Role.MARATHON, Role.INGRESS})
     for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):

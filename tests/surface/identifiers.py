@@ -35,7 +35,7 @@ VARIABLES = {
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""
-ENUMS = ("Status", "Verdict", "CheckSeverity", "Severity", "State", "Way")
+ENUMS = ("Status", "EnsembleVerdict", "CheckSeverity", "Severity", "State", "Way")
 """Their values are the words for a status."""
 WORDS = ("auto", "follower", "leader", "missing")
 """Promised too, but defined in no one place, so any use counts."""

@@ -91,7 +91,7 @@ def test_docker_is_not_restarted_with_a_configuration_that_it_refuses(settings: 
     ],
 )
 def test_live_restore_joins_the_settings_of_the_operator(before: str, shell: str) -> None:
-    script = f"S=/nonexistent\n{docker_restart._functions()}\nwith_live_restore true"
+    script = f"S=/nonexistent\n{docker_restart.functions()}\nwith_live_restore true"
     done = subprocess.run([shell, "-c", script], input=before, capture_output=True, text=True, check=True)
     assert json.loads(done.stdout) == {**json.loads(before or "{}"), "live-restore": True}
 
@@ -116,7 +116,7 @@ class Host:
         """Run commands with the functions; the daemon understands what daemon.json says unless there is `deaf`."""
         script = f"""
             S=$PWD/state dirty= service=docker docker=$PWD/docker config=$PWD/etc/daemon.json
-            {docker_restart._functions()}
+            {docker_restart.functions()}
             place() {{ mv -f "$1" "$2"; }}
             label() {{ :; }}
             PATH=$PWD:$PATH

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from mesosctl import model
-from mesosctl.inventory import spec
+from mesosctl.inventory import host_settings, spec
 from mesosctl.inventory.example import example
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
@@ -42,7 +42,7 @@ NOT_DECLARED = {
         "secret_keys",
     },
     "Clusterd": {"repository"},
-    "Host": {"name", "certificate", "key", "with_names"},
+    "Host": {"name", "certificate", "key", "with_names", "origins"},
     "Mail": {"sender"},
     "Zookeeper": {"other_logins", "tls_phase"},
 }
@@ -56,21 +56,26 @@ OTHER_DEFAULTS = {
     ("Clusterd", "name"): REQUIRED,
 }
 """Keys whose default the loader replaces."""
-OUTSIDE_THE_MODEL = {("Cluster", "ssh"), ("Mail", "from"), *(("Cluster", key) for key in (*OWN, *LISTS.values()))}
+OUTSIDE_THE_MODEL = {
+    ("Cluster", "ssh"),
+    ("Mail", "from"),
+    *(("Cluster", key) for key in ("host_settings", *OWN, *LISTS.values())),
+}
 """Keys that are merged into the hosts, a keyword of Python, and sections of components."""
 
 
 def sections(section: Section) -> Iterator[Section]:
     yield section
     for key in section.keys.values():
-        kind = getattr(key.kind, "value", key.kind)
+        kind = getattr(key.kind, "value", getattr(key.kind, "item", key.kind))
         kind = kind.section if isinstance(kind, Overrides) else kind
         for inner in kind.sections if isinstance(kind, Variants) else (kind,):
             if isinstance(inner, Section):
                 yield from sections(inner)
 
 
-ALL = {section.model.__name__: section for section in sections(spec.INVENTORY)}
+ALL = {section.model.__name__: section for section in sections(spec.INVENTORY) if section is not host_settings.ENTRY}
+"""An entry of `host_settings` has a part of the keys of a host."""
 
 
 def test_the_example_file_is_the_generated_one() -> None:

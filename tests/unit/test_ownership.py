@@ -96,7 +96,7 @@ def test_a_component_claims_its_unit_ports_and_directories(component) -> None:
     assert claimed.units[component.service] in [file.path for file in claimed.files]
     assert set(ports.of_role(cluster, component.role)) <= set(claimed.ports)
     directories = {directory.path: directory for directory in claimed.directories}
-    folders = component.folders(cluster)
+    folders = component.folders(cluster, cluster.hosts[0])
     for paths, entries in ((folders.data, component.entries.data), (folders.logs, component.entries.logs)):
         for path in paths:
             assert entries, "it must say what it writes there"

@@ -27,7 +27,7 @@ from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.master import judge as judge_masters
 from mesosctl.tasks.status import HostStatus, ServiceState
-from mesosctl.tasks.zookeeper.component import Verdict, ZooKeeperMember, judge
+from mesosctl.tasks.zookeeper.component import EnsembleVerdict, ZooKeeperMember, judge
 from mesosctl.text import versions_text
 
 HOSTS = tuple(
@@ -159,19 +159,19 @@ class TestJudge:
     @pytest.mark.parametrize(
         ("modes", "verdict", "to_lose"),
         [
-            (("leader", "follower", "follower"), Verdict.HEALTHY, 1),
-            (("leader", "follower", None), Verdict.DEGRADED, 0),
-            (("", "follower", "leader"), Verdict.DEGRADED, 0),
-            (("", "follower", None), Verdict.UNKNOWN, 0),
-            (("", "", None), Verdict.NO_QUORUM, 0),
-            (("follower", "follower", ""), Verdict.NO_QUORUM, 0),
-            (("leader", "", None), Verdict.UNKNOWN, 0),
-            ((None, None, None), Verdict.UNKNOWN, 0),
-            (("leader", "leader", "follower"), Verdict.SPLIT, 1),
-            (("standalone", "standalone", "standalone"), Verdict.SPLIT, 1),
+            (("leader", "follower", "follower"), EnsembleVerdict.HEALTHY, 1),
+            (("leader", "follower", None), EnsembleVerdict.DEGRADED, 0),
+            (("", "follower", "leader"), EnsembleVerdict.DEGRADED, 0),
+            (("", "follower", None), EnsembleVerdict.UNKNOWN, 0),
+            (("", "", None), EnsembleVerdict.NO_QUORUM, 0),
+            (("follower", "follower", ""), EnsembleVerdict.NO_QUORUM, 0),
+            (("leader", "", None), EnsembleVerdict.UNKNOWN, 0),
+            ((None, None, None), EnsembleVerdict.UNKNOWN, 0),
+            (("leader", "leader", "follower"), EnsembleVerdict.SPLIT, 1),
+            (("standalone", "standalone", "standalone"), EnsembleVerdict.SPLIT, 1),
         ],
     )
-    def test_verdicts(self, modes: tuple[str | None, ...], verdict: Verdict, to_lose: int) -> None:
+    def test_verdicts(self, modes: tuple[str | None, ...], verdict: EnsembleVerdict, to_lose: int) -> None:
         ensemble = judge(CLUSTER, statuses(*modes))
         assert ensemble is not None
         assert ensemble.verdict is verdict
@@ -185,7 +185,7 @@ class TestJudge:
         one = replace(CLUSTER, hosts=HOSTS[:1])
         ensemble = judge(one, statuses("standalone", "", "")[:1])
         assert ensemble is not None
-        assert ensemble.verdict is Verdict.HEALTHY
+        assert ensemble.verdict is EnsembleVerdict.HEALTHY
 
 
 class TestMasters:

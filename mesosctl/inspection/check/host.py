@@ -130,7 +130,7 @@ def java_release(version: str) -> int:
 
 
 def _docker(view: HostView) -> CheckResult:
-    wanted = "docker" in view.cluster.mesos.agent.containerizers
+    wanted = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
     engine, managed = view.facts.docker_engine, docker_repository.source(view.cluster, view.facts) != "none"
@@ -176,7 +176,7 @@ def _disk(view: HostView) -> CheckResult:
 
 
 def _cgroups(view: HostView) -> CheckResult:
-    found, agent = view.facts.cgroup, view.cluster.mesos.agent
+    found, agent = view.facts.cgroup, view.cluster.agent(view.host)
     apache = view.host.has(Role.AGENT) and view.cluster.distribution != "bundled"
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)

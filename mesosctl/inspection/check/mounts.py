@@ -26,7 +26,7 @@ def _problems(view: HostView) -> Iterator[CheckResult]:
     for path in (path for path in programs if path in noexec):
         message = f"{noexec[path]} is mounted with noexec, and the cluster's programs are installed in {path}"
         yield view.error("mounts", message, _allow(noexec[path]))
-    work_dir = view.cluster.mesos.agent.work_dir
+    work_dir = view.cluster.agent(view.host).work_dir
     if view.host.has(Role.AGENT) and work_dir in noexec:
         yield view.warning(
             "mounts",

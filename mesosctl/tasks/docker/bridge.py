@@ -16,7 +16,8 @@ from mesosctl.facts import Facts
 from mesosctl.facts.network import IpRoute, ipv4
 from mesosctl.model import Cluster
 from mesosctl.model.once import once_per_cluster
-from mesosctl.resources.types import File, Resource
+from mesosctl.resources.types import File
+from mesosctl.tasks.docker import daemon_json
 
 DAEMON_JSON = "/etc/docker/daemon.json"
 POOLS = (
@@ -29,7 +30,7 @@ OWN_CHOICE = ("bip", "bridge", "fixed-cidr", "default-address-pools")
 """Settings with which the operator has chosen the network."""
 
 
-def resources(cluster: Cluster, facts: Facts) -> list[Resource]:
+def resources(cluster: Cluster, facts: Facts) -> list[File]:
     """The setting `bip`, if the engine is about to start with a bridge that would hide something."""
     settings, network = _settings(facts), replacement(cluster, facts)
     if settings is None or network is None:
@@ -110,7 +111,7 @@ def _declared(cluster: Cluster) -> Mapping[IPv4Address, str]:
 def _settings(facts: Facts) -> dict[str, Any] | None:
     """The settings of an engine that is not running; None if they are elsewhere or not valid."""
     try:
-        settings = json.loads((facts.network.daemon_json or "").removeprefix("\ufeff").strip() or "{}")
+        settings = daemon_json.parse(facts.network.daemon_json)
     except ValueError:
         return None
-    return settings if isinstance(settings, dict) and not facts.network.bridge_flags else None
+    return None if facts.network.bridge_flags else settings

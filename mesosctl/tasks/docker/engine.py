@@ -10,7 +10,7 @@ import re
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
-from mesosctl.tasks.docker import bridge
+from mesosctl.tasks.docker import bridge, registries
 from mesosctl.tasks.docker.repository import origin, own_package, source
 from mesosctl.tasks.proxy.url import environment
 from mesosctl.templates.filters import sh
@@ -19,9 +19,12 @@ TITLE = "Docker engine"
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    if not host.has(Role.AGENT) or source(cluster, facts) == "none":
+    if not host.has(Role.AGENT):
         return []
-    found = bridge.resources(cluster, facts)
+    of_registries = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
+    if source(cluster, facts) == "none":
+        return of_registries
+    found: list[Resource] = [*bridge.resources(cluster, facts), *of_registries]
     if text := found_engine(cluster, facts):
         found.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
     names = packages(origin(cluster, facts), facts)

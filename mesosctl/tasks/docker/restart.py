@@ -9,12 +9,12 @@ from __future__ import annotations
 
 import functools
 import importlib.resources
-import json
 import re
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
+from mesosctl.tasks.docker import daemon_json
 from mesosctl.templates.filters import sh
 
 
@@ -29,7 +29,7 @@ def resources(facts: Facts) -> list[Resource]:
         start=False,
         ready=f"{sh(client)} version >/dev/null",
     )
-    head = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{_functions()}"
+    head = f"service={sh(engine.service)} docker={sh(client)} config={sh(engine.config)}\n{functions()}"
     settled = AroundRestart(
         name="containers after the restart of Docker", check=f'{head}[ ! -e "$R" ]', apply=f"{head}settle"
     )
@@ -44,7 +44,7 @@ def resources(facts: Facts) -> list[Resource]:
 
 
 def _before(engine: DockerFacts, head: str) -> list[Resource]:
-    if broken := _invalid(engine):
+    if broken := daemon_json.mistake(engine.settings):
         name = f"{engine.config} is not valid ({broken}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{head}! due", apply="echo 'repair that file first'; false")]
     reason = why_containers_end(engine)
@@ -67,30 +67,13 @@ def why_containers_end(engine: DockerFacts) -> str:
         return ""
     if engine.swarm:
         return "the engine is part of a swarm"
-    if "live-restore" in _settings(engine):
+    if "live-restore" in daemon_json.parse(engine.settings):
         return f"{engine.config} turns live-restore off"
     return ""
 
 
-def _invalid(engine: DockerFacts) -> str:
-    """The mistake in daemon.json, or ""."""
-    try:
-        _settings(engine)
-    except ValueError as error:
-        return str(error)
-    return ""
-
-
-def _settings(engine: DockerFacts) -> dict[str, object]:
-    """The object in daemon.json. Raises ValueError."""
-    text = (engine.settings or "").removeprefix("\ufeff")
-    found = json.loads(text) if text.strip() else {}
-    if not isinstance(found, dict):
-        raise ValueError("it contains no JSON object")
-    return found
-
-
 @functools.cache
-def _functions() -> str:
+def functions() -> str:
+    """The text of restart.sh."""
     text = importlib.resources.files(__package__).joinpath("restart.sh").read_text()
     return "".join(line for line in text.splitlines(keepends=True) if not re.match(r"\s*#|\s*$", line))

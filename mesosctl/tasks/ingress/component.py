@@ -128,7 +128,7 @@ COMPONENT = Component(
     title="Ingress",
     stage="ingress",
     group="mesos_ingress",
-    folders=lambda cluster: Folders(data=(cluster.settings(Ingress).data_dir,)),
+    folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything

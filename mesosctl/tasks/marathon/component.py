@@ -149,7 +149,7 @@ COMPONENT = Component(
     title="Marathon",
     stage="marathons",
     group="marathon",
-    folders=lambda cluster: Folders(logs=(cluster.mesos.log_dir,)),
+    folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
     entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,
     log=configuration.log_file,

@@ -72,7 +72,7 @@ COMPONENT = Component(
     title="Agents",
     stage="agents",
     group="mesos_agent",
-    folders=lambda cluster: Folders(data=(cluster.mesos.agent.work_dir,), logs=(cluster.mesos.log_dir,)),
+    folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,

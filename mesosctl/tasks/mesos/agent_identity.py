@@ -13,6 +13,7 @@ from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
+from mesosctl.tasks.mesos import offered
 from mesosctl.tasks.mesos.configuration import agent_flags
 
 FOUND = ("cpus", "mem", "disk", "ports")
@@ -37,7 +38,7 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
     for host in cluster.with_role(Role.AGENT):
         its = facts.get(host.name)
         before = its.mesos.agent if its else None
-        wanted = agent_flags(cluster, host)
+        wanted = agent_flags(cluster, host, its)
         if not before or not before.started or before.flags.get("work_dir") != wanted["work_dir"]:
             continue
         if before.rejected:
@@ -55,7 +56,7 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
                     "set reconfiguration_policy: additive in mesos.agent.flags if it only gains resources or "
                     f"attributes; otherwise {fix}"
                 )
-            if its and its.mesos.volumes:
+            if its and (its.mesos.volumes or offered.disk_paths(before.flags.get("resources", ""))):
                 fix += ". Copy the data of its persistent volumes first, because a new agent will not have them"
             groups.setdefault(("; ".join(refused), fix), []).append(host.name)
     for (what, fix), names in groups.items():
@@ -79,7 +80,7 @@ def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
         if old != new:
             (changes.more if name == "domain" and not old else changes.other).append(f"{name}: {old} -> {new}")
     for kind, found in (("attribute", ()), ("resource", FOUND)):
-        old_items, new_items = (_items(flags.get(f"{kind}s", "")) for flags in (before, now))
+        old_items, new_items = (offered.amounts(flags.get(f"{kind}s", "")) for flags in (before, now))
         for name in dict.fromkeys((*old_items, *new_items)):
             old, new = old_items.get(name, ""), new_items.get(name, "")
             if old == new or (_number(old) is not None and _number(old) == _number(new)):
@@ -90,12 +91,6 @@ def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
                 group = changes.unknown
             group.append(f"{kind} {name}: {old or 'none given'} -> {new or 'none given'}")
     return changes
-
-
-def _items(text: str) -> dict[str, str]:
-    """Parse `name:value;name:value`. Spaces have no meaning there."""
-    pairs = (part.partition(":") for part in text.split(";") if part.strip())
-    return {name.strip(): "".join(value.split()) for name, _, value in pairs}
 
 
 def _less(old: str, new: str) -> bool:

@@ -12,14 +12,14 @@ from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role, TaskLimits
+from mesosctl.model import Cluster, DiskType, Host, Role, TaskLimits
 from mesosctl.model.distribution import Clusterd, MesosTarball
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.secrets import holds_secret
 from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
-from mesosctl.tasks.mesos import executor_tls, logins, registry_logins, task_user
+from mesosctl.tasks.mesos import executor_tls, fault_domain, logins, offered, registry_logins, task_user
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.ssh_keys import node_key_path
 from mesosctl.templates import render
@@ -50,9 +50,10 @@ FILES = (
 PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent"}
 
 MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
+DISK_ENTRIES = ("volumes/roles/", "volumes/trash/")
 AGENT_ENTRIES: tuple[str, ...] = (
     *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*"),
-    *("volumes/roles/", "volumes/trash/"),
+    *DISK_ENTRIES,
     "provisioner/containers/",
 )
 """Of the bundled runtime, then those that only Apache Mesos has."""
@@ -150,7 +151,11 @@ def _directories(cluster: Cluster, host: Host) -> Iterable[Directory]:
     if host.has(Role.MASTER):
         uses.append((mesos.master.work_dir, PROGRAMS[Role.MASTER], "mesos.master.work_dir", MASTER_ENTRIES))
     if host.has(Role.AGENT):
-        uses.append((mesos.agent.work_dir, PROGRAMS[Role.AGENT], "mesos.agent.work_dir", AGENT_ENTRIES))
+        agent, program = cluster.agent(host), PROGRAMS[Role.AGENT]
+        uses.append((agent.work_dir, program, ".".join(host.origin("work_dir")), AGENT_ENTRIES))
+        # A MOUNT disk is left alone: its root is a volume, with the mode and owner that the task needs.
+        shared = (disk.path for disk in agent.disks if disk.type is DiskType.PATH)
+        uses += [(path, program, ".".join(host.origin("disks")), DISK_ENTRIES) for path in shared]
     directories: dict[str, Directory] = {}
     for path, service, key, entries in uses:
         earlier = directories[path].entries if path in directories else ()
@@ -167,6 +172,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         "cluster": mesos.cluster,
         "port": str(mesos.master.port),
         "hostname": host.address,
+        **fault_domain.master_flags(cluster, host),
         **browser_flags(cluster),
     }
     if is_address(host.address):
@@ -181,24 +187,27 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     return {**flags, **mesos_security.master_flags(cluster, configuration_directory(cluster)), **mesos.master.flags}
 
 
-def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
-    """The flags of a host's agent; those of the inventory take precedence."""
-    mesos = cluster.mesos
+def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dict[str, str]:
+    """The flags of a host's agent; those of the inventory take precedence. Only the sizes of disks need the facts."""
+    mesos, agent = cluster.mesos, cluster.agent(host)
     masters = cluster.with_role(Role.MASTER)
     flags = {
         "master": _election(cluster) or (endpoint(masters[0].address, mesos.master.port) if masters else ""),
         "log_dir": mesos.log_dir,
-        "work_dir": mesos.agent.work_dir,
-        "containerizers": ",".join(mesos.agent.containerizers),
+        "work_dir": agent.work_dir,
+        "containerizers": ",".join(agent.containerizers),
         "port": str(mesos.agent.port),
         # The longest time allowed. On a busy host executors need more than the 2 seconds of the default, and the agent
         # would end their tasks.
         "executor_reregistration_timeout": "15secs",
         "hostname": agent_hostname(cluster, host),
-        "attributes": _pairs({**mesos.agent.attributes, **host.attributes}),
-        "resources": _pairs({**mesos.agent.resources, **host.resources}),
+        "attributes": _pairs(agent.attributes),
+        "resources": offered.flag(agent, facts),
+        **fault_domain.agent_flags(cluster, host),
         **browser_flags(cluster),
     }
+    if agent.disks or host.zone or host.region:
+        flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
     if is_address(host.address):
         flags["ip"] = host.address
     if isinstance(cluster.distribution, MesosTarball):
@@ -212,10 +221,8 @@ def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
     if "jwt_secret_key" in security and cluster.distribution != "bundled":
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
-    security |= executor_tls.agent_flags(cluster, configuration_directory(cluster))
-    given = {
-        flag: value for flag, value in mesos.agent.flags.items() if flag != executor_tls.FLAG or flag not in security
-    }
+    security |= executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
+    given = {flag: value for flag, value in agent.flags.items() if flag != executor_tls.FLAG or flag not in security}
     return {**{flag: value for flag, value in flags.items() if value}, **security, **given}
 
 
@@ -241,7 +248,7 @@ def _wanted(cluster: Cluster, host: Host, facts: Facts) -> dict[str, tuple[str, 
         files["masters"] = _nodes(cluster, Role.MASTER)
         files["agents"] = files["slaves"] = _nodes(cluster, Role.AGENT)
     if agent:
-        files["mesos-agent-env.sh"] = _environment("mesos-agent", agent_flags(cluster, host))
+        files["mesos-agent-env.sh"] = _environment("mesos-agent", agent_flags(cluster, host, facts))
         files["mesos-slave-env.sh"] = _text("mesos-slave-env.sh", alias)
     if services_of(host) and browser_flags(cluster):
         files["browser-hosts"] = _browser_hosts(cluster)

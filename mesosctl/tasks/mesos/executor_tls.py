@@ -35,12 +35,12 @@ _TRUSTS = '[ "$(cat ca.pem {certificate})" = "$(cat {trusted})" ]'
 _TRUST = "cat ca.pem {certificate} >{trusted}.new && chmod 644 {trusted}.new && mv {trusted}.new {trusted}"
 
 
-def agent_flags(cluster: Cluster, directory: str) -> dict[str, str]:
+def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
     """The flags of an agent for its executors' TLS; `directory` is where the files are."""
     if not _needed(cluster):
         return {}
     flags = {}
-    given = _given(cluster.mesos.agent.flags)
+    given = _given(cluster.agent(host).flags)
     if given is not None:
         variables = {
             "LIBPROCESS_SSL_ENABLED": "true",

@@ -187,7 +187,7 @@ COMPONENT = Component(
     title="Masters",
     stage="masters",
     group="mesos_master",
-    folders=lambda cluster: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
+    folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=configuration.MASTER_ENTRIES, logs=configuration.LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: 512,

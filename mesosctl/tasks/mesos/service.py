@@ -13,7 +13,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
@@ -46,6 +46,8 @@ class MesosUnit(NamedTuple):
     nofile: int
     directories: tuple[str, ...]
     """Their file systems are mounted before the service starts."""
+    mount_points: tuple[str, ...]
+    """The service does not start while one is not mounted: a database would find its volume empty."""
 
 
 class HelperScript(NamedTuple):
@@ -77,16 +79,23 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         if programs
         else FileReverted(path=LAUNCHER),
         *(
-            File(path=path, content=render(path[1:], _unit(cluster, program)), notify=(program,))
+            File(path=path, content=render(path[1:], _unit(cluster, host, program)), notify=(program,))
             for path, program in units.items()
         ),
     ]
 
 
-def _unit(cluster: Cluster, program: str) -> MesosUnit:
-    mesos = cluster.mesos
-    directories = ((mesos.master if program == MASTER else mesos.agent).work_dir, mesos.log_dir, mesos.prefix)
-    return MesosUnit(cluster.name, LAUNCHER, cluster.limits.nofile, tuple(dict.fromkeys(directories)))
+def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
+    mesos, agent = cluster.mesos, cluster.agent(host)
+    work_dir, disks = (mesos.master.work_dir, ()) if program == MASTER else (agent.work_dir, agent.disks)
+    directories = (work_dir, mesos.log_dir, mesos.prefix, *(disk.path for disk in disks))
+    return MesosUnit(
+        cluster=cluster.name,
+        launcher=LAUNCHER,
+        nofile=cluster.limits.nofile,
+        directories=tuple(dict.fromkeys(directories)),
+        mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
+    )
 
 
 def _unit_path(program: str, facts: Facts) -> str:

@@ -15,8 +15,10 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
     if not (name and host.has(Role.AGENT)):
         return []
     note = sh(f"user {name}")
+    agent = cluster.agent(host)
+    places = " ".join(map(sh, (agent.work_dir, *(disk.path for disk in agent.disks))))
     # While it has volumes the account stays: a later one could get another id, and would not own them.
-    volumes = f"find {sh(cluster.mesos.agent.work_dir)} -maxdepth 4 -user {sh(name)} 2>/dev/null"
+    volumes = f"find {places} -maxdepth 4 -user {sh(name)} 2>/dev/null"
     removal = Command(
         name=f"account {name}",
         check="true",
@@ -24,14 +26,14 @@ def resources(cluster: Cluster, host: Host) -> list[Resource]:
         revert_if=f'recorded {note} && id {sh(name)} >/dev/null 2>&1 && [ -z "$({volumes})" ]',
         revert=f"userdel {sh(name)} && forget - {note}",
     )
-    return [removal, _group_accounts(cluster), Account(name=name, home="/nonexistent")]
+    return [removal, _group_accounts(places), Account(name=name, home="/nonexistent")]
 
 
-def _group_accounts(cluster: Cluster) -> Command:
+def _group_accounts(places: str) -> Command:
     """Removes them under the same condition, also if `group_users` has been turned off since."""
     idle = (
         f"for _account in $(grep -F {sh(f':{GROUP_ACCOUNT}:')} /etc/passwd | cut -d: -f1); do "
-        f'[ -n "$(find {sh(cluster.mesos.agent.work_dir)} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
+        f'[ -n "$(find {places} -maxdepth 4 -user "$_account" 2>/dev/null)" ] || '
         'echo "$_account"; done'
     )
     return Command(

@@ -186,7 +186,7 @@ COMPONENT = Component(
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
-    folders=lambda cluster: Folders(data=(cluster.settings(Monitoring).data_dir,)),
+    folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
     memory_mb=lambda cluster: 512,
     log=lambda cluster: "/dev/null",  # the journal has everything

@@ -111,7 +111,7 @@ COMPONENT = Component(
     title="Names",
     stage="names",
     group="mesos_names",
-    folders=lambda cluster: Folders(data=(cluster.names.data_dir,)),
+    folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 96,
     log=lambda cluster: "/dev/null",  # the journal has everything

@@ -10,6 +10,7 @@ from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import (
     agents,
+    disks,
     distribution,
     docker,
     marathon,
@@ -41,6 +42,7 @@ CHECKS = (
     distribution,
     mesos,
     agents,
+    disks,
     marathon,
 )
 

@@ -77,8 +77,8 @@ def _changes(cluster: Cluster, host: Host, its: Facts) -> Iterator[AgentChange]:
     if old != new:
         yield AgentChange(
             "agent-work-dir",
-            f"mesos.agent.work_dir would change from {old} to {new}: it would be a new agent, without its tasks and "
-            "volumes",
+            f"{'.'.join(host.origin('work_dir'))} would change from {old} to {new}: it would be a new agent, "
+            "without its tasks and volumes",
         )
         return
     yield from _containers(its.mesos.agent.runtime, before, now)

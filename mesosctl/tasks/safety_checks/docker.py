@@ -7,6 +7,7 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Role
+from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.refusal import Refusal
 
@@ -16,6 +17,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         its = facts.get(host.name)
         if not its:
             continue
+        yield from registries.refusals(cluster, host.name, its)
         source = docker_repository.origin(cluster, its)
         if source != "none" and (reason := _unfit(its.docker_engine)):
             yield Refusal(

@@ -48,7 +48,7 @@ class ZooKeeperMember:
         return ("" if self.refuses_sessions else self.mode, str(self.connections))
 
 
-class Verdict(StrEnum):
+class EnsembleVerdict(StrEnum):
     HEALTHY = "healthy"
     """One leader, and every other member follows it."""
     DEGRADED = "degraded"
@@ -60,14 +60,14 @@ class Verdict(StrEnum):
     """The members disagree about the ensemble: their configurations differ."""
 
 
-LEVELS = {Verdict.HEALTHY: "good", Verdict.NO_QUORUM: "bad", Verdict.SPLIT: "bad"}
+LEVELS = {EnsembleVerdict.HEALTHY: "good", EnsembleVerdict.NO_QUORUM: "bad", EnsembleVerdict.SPLIT: "bad"}
 
 
 @frozen(kw_only=True)
 class Ensemble:
     """The verdict on ZooKeeper."""
 
-    verdict: Verdict
+    verdict: EnsembleVerdict
     members: int
     leaders: tuple[str, ...]
     followers: tuple[str, ...]
@@ -81,16 +81,16 @@ class Ensemble:
 
     @property
     def healthy(self) -> bool:
-        return self.verdict is Verdict.HEALTHY
+        return self.verdict is EnsembleVerdict.HEALTHY
 
     def describe(self, unasked: frozenset[str]) -> Description:
         details = []
         if self.leaders:
             followers = following(len(self.followers), self.members - len(self.leaders), "follower")
             details = [f"leader {', '.join(self.leaders)}, {followers}"]
-        elif self.verdict is not Verdict.UNKNOWN:
+        elif self.verdict is not EnsembleVerdict.UNKNOWN:
             details = ["no leader"]
-        if self.verdict in (Verdict.HEALTHY, Verdict.DEGRADED) and self.members > 1:
+        if self.verdict in (EnsembleVerdict.HEALTHY, EnsembleVerdict.DEGRADED) and self.members > 1:
             spare = f"tolerates {plural(self.to_lose, 'more failure')}"
             details.append(spare if self.to_lose else "the next failure will cost the quorum")
         return Description(self.verdict, details, LEVELS.get(self.verdict, "warning"), self.missing)
@@ -139,14 +139,18 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     found = members(Role.ZOOKEEPER, statuses)
     serving, needed = len(found.leaders) + len(found.followers), majority(len(statuses))
     if len(found.leaders) > 1:
-        verdict = Verdict.SPLIT
+        verdict = EnsembleVerdict.SPLIT
     elif found.leaders and serving >= needed:
-        verdict = Verdict.DEGRADED if found.missing else Verdict.HEALTHY
+        verdict = EnsembleVerdict.DEGRADED if found.missing else EnsembleVerdict.HEALTHY
     else:
         unasked = sum(status.failure is not None for status in statuses.values())
         # A server that runs and takes no part would have joined a quorum, if it reached one.
         is_looking = any(_runs(statuses[name]) for name in found.missing) and not serving
-        verdict = Verdict.NO_QUORUM if unasked == 0 or serving + unasked < needed or is_looking else Verdict.UNKNOWN
+        verdict = (
+            EnsembleVerdict.NO_QUORUM
+            if unasked == 0 or serving + unasked < needed or is_looking
+            else EnsembleVerdict.UNKNOWN
+        )
     return Ensemble(
         verdict=verdict,
         members=len(statuses),
@@ -183,7 +187,7 @@ COMPONENT = Component(
     title="ZooKeeper",
     stage="zookeeper",
     group="zookeeper",
-    folders=_folders,
+    folders=lambda cluster, host: _folders(cluster),
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,
     memory_mb=lambda cluster: cluster.zookeeper.heap + cluster.zookeeper.heap // 4,

@@ -33,6 +33,14 @@ def test_engine_answers(host: Host) -> None:
     assert answer.rc == 0, answer.stderr.strip() or "docker is not responding"
 
 
+@check(Role.AGENT, when=lambda cluster: engine(cluster) and bool(cluster.docker.mirrors))
+def test_registry_mirrors(host: Host, cluster: Cluster) -> None:
+    """The running engine uses the declared registry mirrors"""
+    loaded = host.check_output("docker info --format '{{range .RegistryConfig.Mirrors}}{{.}} {{end}}'").split()
+    missing = [mirror for mirror in cluster.docker.mirrors if f"{mirror}/" not in loaded]
+    assert not missing, f"it does not use {', '.join(missing)}"
+
+
 @check(Role.AGENT, when=lambda cluster: cluster.docker.source in ("auto", "docker"))
 def test_docker_repository(host: Host, cluster: Cluster) -> None:
     """The engine's packages come from Docker's repository, and their signatures are verified"""

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from itertools import chain
+
 import pytest
 from testinfra.host import Host
 
 from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import Ask, answering
@@ -67,15 +69,16 @@ def test_master_environment(host: Host, cluster: Cluster) -> None:
 
 
 @check(Role.AGENT)
-def test_agent_environment(host: Host, cluster: Cluster) -> None:
+def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
     found = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
+    agent = cluster.agent(node)
     wanted = {
-        "work_dir": cluster.mesos.agent.work_dir,
+        "work_dir": agent.work_dir,
         "log_dir": cluster.mesos.log_dir,
-        "port": str(cluster.mesos.agent.port),
-        "containerizers": ",".join(cluster.mesos.agent.containerizers),
-        **cluster.mesos.agent.flags,
+        "port": str(agent.port),
+        "containerizers": ",".join(agent.containerizers),
+        **agent.flags,
     }
     wanted.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
     wrong = {name: found.get(name, "") for name, value in wanted.items() if found.get(name, "") != value}
@@ -168,10 +171,10 @@ def test_agent_runs(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
 
 
 @check(Role.AGENT)
-def test_work_dir_survives_a_boot(host: Host, cluster: Cluster) -> None:
+def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> None:
     """The agent's work directory survives a reboot"""
-    kind = host.check_output("stat -f -c %%T %s", cluster.mesos.agent.work_dir)
-    assert kind != "tmpfs", f"{cluster.mesos.agent.work_dir} is in memory"
+    work_dir = cluster.agent(node).work_dir
+    assert host.check_output("stat -f -c %%T %s", work_dir) != "tmpfs", f"{work_dir} is in memory"
 
 
 @check(Role.AGENT)
@@ -194,6 +197,25 @@ def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
     active = [each["active"] for each in leading[0].json["slaves"] if each["pid"].rpartition("@")[2] == place]
     assert active, "the leading master does not know it"
     assert any(active), "the leading master lists it as inactive"
+
+
+def hosts_differ(cluster: Cluster) -> bool:
+    return any(node.zone or node.region or cluster.agent(node).disks for node in cluster.with_role(Role.AGENT))
+
+
+@check(Role.AGENT, when=hosts_differ)
+def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
+    """The agent has the declared zone, region and disks, and its MOUNT disks are mounted"""
+    state = ask(node, Role.AGENT, "/state").json
+    domain = state.get("domain", {}).get("fault_domain", {})
+    for kind, name in (("zone", node.zone), ("region", node.region)):
+        assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
+    resources = chain(state["unreserved_resources_full"], *state["reserved_resources_full"].values())
+    sources = [resource.get("disk", {}).get("source", {}) for resource in resources]
+    for disk in cluster.agent(node).disks:
+        assert any(source.get(disk.type) == {"root": disk.path} for source in sources), f"it lacks {disk.path}"
+        if disk.type is DiskType.MOUNT:
+            assert host.run("mountpoint -q %s", disk.path).rc == 0, f"{disk.path} is not mounted"
 
 
 @check(Role.AGENT, once=True)

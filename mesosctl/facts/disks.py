@@ -1,0 +1,46 @@
+"""Facts about the data disks that the inventory declares for an agent. `facts/disks.sh` collects them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.frozen import frozen
+from mesosctl.model import Cluster, DiskType, Host, Role
+
+
+@frozen(kw_only=True)
+class DiskFacts:
+    """A directory, which need not exist yet."""
+
+    size: int = 0
+    """Megabytes of its file system."""
+    is_mounted: bool = False
+    """It is a mount point."""
+    foreign: tuple[str, ...] = ()
+    """The first few entries of a MOUNT disk that no agent of this host has used."""
+
+
+def variables(cluster: Cluster, host: Host) -> dict[str, str]:
+    """The shell variables that `facts/disks.sh` reads."""
+    agent = cluster.agent(host)
+    disks = agent.disks if host.has(Role.AGENT) else ()
+    return {
+        "disk_work_dir": agent.work_dir if disks else "",
+        "disk_paths": "\n".join(disk.path for disk in disks),
+        "disk_mounts": "\n".join(disk.path for disk in disks if disk.type is DiskType.MOUNT),
+    }
+
+
+def read(answer: PrintedValues) -> Mapping[str, DiskFacts]:
+    """The disks and the agent's work_dir, by path; nothing if the agent has no disks."""
+    disks = {}
+    for line in answer.all("disk_size"):
+        blocks, block_size, path = line.split(" ", 2)
+        entries = (entry.rpartition("/") for entry in answer.all("disk_entry"))
+        disks[path] = DiskFacts(
+            size=int(blocks) * int(block_size) // 2**20,
+            is_mounted=path in answer.all("disk_mounted"),
+            foreign=tuple(name for folder, _, name in entries if folder == path),
+        )
+    return disks

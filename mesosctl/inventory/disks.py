@@ -1,0 +1,43 @@
+"""Checks the data disks of agents against each other, and against the directories of the services."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from pathlib import PurePosixPath
+
+from mesosctl.model import Cluster, Disk, DiskType, Role
+from mesosctl.settings.reader import KeyPath, SettingsReader
+
+ServiceDirectory = tuple[KeyPath, str, Role]
+"""The key that sets a directory, its path, and the role of the hosts that have it."""
+
+
+def check(
+    cluster: Cluster,
+    directories: Collection[ServiceDirectory],
+    reserved: Collection[str],
+    volatile: Collection[str],
+    reader: SettingsReader,
+) -> None:
+    """`reserved` are the directories of the operating system, and a reboot empties the `volatile` ones."""
+    for host in cluster.with_role(Role.AGENT):
+        agent = cluster.agent(host)
+        taken = {path: ".".join(key) for key, path, role in directories if host.has(role)}
+        taken |= {agent.work_dir: "the agent's work_dir", cluster.mesos.log_dir: "mesos.log_dir"}
+        taken |= dict.fromkeys(volatile, "a directory that a reboot empties")
+        for index, disk in enumerate(agent.disks):
+            for message, expected in _problems(disk, taken, reserved):
+                reader.complain((*host.origin("disks"), str(index)), message, expected=expected)
+            taken[disk.path] = "another disk"
+
+
+def _problems(disk: Disk, taken: dict[str, str], reserved: Collection[str]) -> Iterator[tuple[str, str]]:
+    own_place = "a directory that only this disk uses, such as /mnt/db"
+    if disk.path in reserved:
+        yield f"{disk.path} belongs to the operating system", own_place
+        return
+    for path, user in taken.items():
+        if PurePosixPath(path).is_relative_to(disk.path) or PurePosixPath(disk.path).is_relative_to(path):
+            yield f"the disk {disk.path} overlaps with {user}, {path}", own_place
+    if disk.type is DiskType.PATH and disk.size is None:
+        yield f"the disk {disk.path} needs a `size`, because it may share its file system", "a size such as 200GB"

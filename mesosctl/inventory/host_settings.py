@@ -1,0 +1,207 @@
+"""The settings in which agents may differ, and how a host gets them.
+
+A host has those of `mesos.agent`, then those of the sets in `host_settings` that list it, then its own.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from mesosctl import model
+from mesosctl.model import Cluster, Disk, DiskType, Host, Role
+from mesosctl.settings import flags
+from mesosctl.settings import formats as form
+from mesosctl.settings.flag_values import FlagValue
+from mesosctl.settings.kinds import Choice, ListOf, MapOf, Text, Wrong
+from mesosctl.settings.problem import nearest
+from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.settings.section import Key, Overrides, Section
+
+KEY = "host_settings"
+_MEGABYTES = {"": 1, "M": 1, "G": 1024, "T": 1024 * 1024}
+_OF_ANY_HOST = ("zone", "region")
+_CLUSTER_WIDE_FLAG = re.compile(r"LIBPROCESS_.*|authenticat.*|.*credentials?|acls|logins|jwt_secret_key")
+"""Flags of TLS and logins. Masters, Marathon and mesosctl reach all agents in the same way."""
+
+Values = dict[str, Any]
+
+
+class DiskSize(Text):
+    def __init__(self) -> None:
+        super().__init__("a number of megabytes, or a size such as 500GB")
+
+    def parse(self, text: str) -> Any:
+        match = re.fullmatch(r"([0-9]{1,12}(?:\.[0-9]{1,3})?) ?(?:([MGT])(?:I?B)?)?", text.upper())
+        megabytes = int(float(match[1]) * _MEGABYTES[match[2] or ""]) if match else 0
+        if not megabytes:
+            raise Wrong
+        return megabytes
+
+    def schema(self) -> dict[str, Any]:
+        return {"type": ["string", "integer"]}
+
+
+DISK = Section(
+    Disk,
+    "A further disk for persistent volumes.",
+    Key("path", form.DIRECTORY, "Its directory, or the mount point of a disk of the type mount.", example="/mnt/db"),
+    Key(
+        "type",
+        Choice({str(kind): kind for kind in DiskType}, {kind.name: str(kind) for kind in DiskType}),
+        "path: a directory that volumes share. mount: a file system that one volume gets whole.",
+        example="mount",
+    ),
+    Key("size", DiskSize(), "How much the agent offers. Default for the type mount: all of it.", example="500GB"),
+)
+DISKS = Key(
+    "disks",
+    ListOf(DISK, example="{path: /mnt/db, type: mount}", is_phrase=True),
+    "Further disks for persistent volumes.",
+    example="[{path: /mnt/db, type: mount}, {path: /srv/volumes, type: path, size: 200GB}]",
+)
+CONTAINERIZERS = ListOf(Choice({word: word for word in ("docker", "mesos")}), minimum=1, example="docker, mesos")
+
+OVERRIDES = (
+    Key("zone", form.WORD, "Its zone, which the constraint `@zone` refers to.", example="fra-1"),
+    Key("region", form.WORD, "Its region, which the constraint `@region` refers to.", example="fra"),
+    Key(
+        "attributes",
+        MapOf(form.ATTRIBUTE, form.ATTRIBUTE_VALUE),
+        "Agent attributes, in addition to `mesos.agent.attributes`.",
+        example="{rack: r1}",
+    ),
+    Key(
+        "resources",
+        MapOf(form.RESOURCE, form.RESOURCE_VALUE),
+        "Agent resources, in addition to `mesos.agent.resources`.",
+        example="{mem: 4096}",
+    ),
+    Key(
+        "flags",
+        MapOf(flags.AGENT_FLAG, FlagValue("agent")),
+        "Flags of its agent, in addition to `mesos.agent.flags`.",
+        example="{gc_delay: 2days}",
+    ),
+    Key("work_dir", form.DIRECTORY, "In place of `mesos.agent.work_dir`.", example="/srv/mesos"),
+    Key("containerizers", CONTAINERIZERS, "In place of `mesos.agent.containerizers`.", example="[mesos]"),
+    Key("disks", DISKS.kind, "In place of `mesos.agent.disks`.", example=DISKS.example),
+)
+"""Keys of an entry of `hosts` and of `host_settings`."""
+_NAMES = tuple(key.name for key in OVERRIDES)
+
+ENTRY = Section(
+    model.Host,
+    "The settings of a host, or of a named set of hosts.",
+    Key(
+        "hosts",
+        ListOf(Text("a host's name or address", r"\S+"), example="a1, a2"),
+        "The hosts of the set. Default: the host that the entry is named after.",
+        default=None,
+        example="[a1, a2]",
+    ),
+    *OVERRIDES,
+)
+HOST_SETTINGS = MapOf(
+    Text("a host's name or address, or a name for a set of hosts", r"[A-Za-z0-9:][A-Za-z0-9:._-]*"),
+    Overrides(ENTRY),
+    "a mapping of hosts, or of named sets of hosts, to their settings",
+)
+
+
+def applied(
+    hosts: Sequence[Host], own: Mapping[str, Values], entries: Mapping[str, Values], reader: SettingsReader
+) -> tuple[Host, ...]:
+    """The hosts with their settings. `own` has the entries of `hosts`, and `entries` those of `host_settings`."""
+    by_word = {word: host for host in hosts for word in (host.address, host.name)}
+    of_sets: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
+    of_host: dict[str, dict[KeyPath, Values]] = {host.name: {} for host in hosts}
+    for name, values in entries.items():
+        layer = of_sets if "hosts" in values else of_host
+        for host in _members(name, values, by_word, reader):
+            layer[host.name][KEY, name] = values
+    for host in hosts:
+        of_host[host.name]["hosts", host.name] = own[host.name]
+    return tuple(_with_layers(host, (of_sets[host.name], of_host[host.name]), reader) for host in hosts)
+
+
+def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
+    is_set = "hosts" in values
+    for index, word in enumerate(values.get("hosts", (name,))):
+        if word in by_word:
+            yield by_word[word]
+            continue
+        reader.complain(
+            (KEY, name, "hosts", str(index)) if is_set else (KEY, name),
+            f"the inventory has no host `{word}`",
+            involved=((KEY, name, "hosts"), ("hosts",)),
+            expected="a host's name or address" if is_set else "a host's name or address, or a set with `hosts: […]`",
+            suggestion=nearest(word, by_word),
+        )
+
+
+def _with_layers(host: Host, layers: Sequence[Mapping[KeyPath, Values]], reader: SettingsReader) -> Host:
+    """A later layer wins. Within a layer the order means nothing, so its entries must agree."""
+    settings: Values = {}
+    origins: dict[KeyPath, KeyPath] = {}
+    for layer in layers:
+        in_layer: dict[KeyPath, Any] = {}
+        for entry, values in layer.items():
+            for setting, value in _single_settings(values):
+                if in_layer.setdefault(setting, value) != value:
+                    reader.complain(
+                        (*entry, *setting),
+                        f"`{host.name}` already has another `{'.'.join(setting)}` from `{'.'.join(origins[setting])}`",
+                        expected="one value; a host's own entry overrides those of its sets",
+                    )
+                origins[setting] = (*entry, *setting)
+        for (key, *inner), value in in_layer.items():
+            settings[key] = {**settings.get(key, {}), inner[0]: value} if inner else value
+    return replace(host, origins=origins, **settings) if settings else host
+
+
+def _single_settings(values: Values) -> Iterator[tuple[KeyPath, Any]]:
+    """Mappings are merged key by key, so each of their keys is a setting."""
+    for key in (key for key in _NAMES if key in values):
+        if isinstance(values[key], Mapping):
+            yield from (((key, name), value) for name, value in values[key].items())
+        else:
+            yield (key,), values[key]
+
+
+def check(cluster: Cluster, reader: SettingsReader) -> None:
+    """Reports settings that would have no effect, or that cannot differ between hosts."""
+    for host in cluster.hosts:
+        _check_role(host, reader)
+        for flag in filter(_CLUSTER_WIDE_FLAG.fullmatch, host.flags):
+            message = f"`{flag}` must be the same on all agents"
+            reader.complain(host.origin("flags", flag), message, expected="this flag in mesos.agent.flags")
+        if (host.zone or host.region) and "domain" in cluster.agent(host).flags:
+            message = "the flag `domain` would replace the host's zone and region"
+            reader.complain(host.origin("flags", "domain"), message, expected="only one of the two")
+    _check_regions(cluster, reader)
+
+
+def _check_role(host: Host, reader: SettingsReader) -> None:
+    if host.has(Role.AGENT) or not host.roles:
+        return
+    for setting, place in host.origins.items():
+        is_released = place[0] == "hosts" and setting[0] in ("attributes", "resources")  # these were always accepted
+        if setting[0] not in _OF_ANY_HOST and not is_released:
+            reader.complain(place, f"`{setting[0]}` is a setting of agents, and `{host.name}` is not an agent")
+
+
+def _check_regions(cluster: Cluster, reader: SettingsReader) -> None:
+    """Mesos offers an agent outside the masters' region only to frameworks that ask for such agents."""
+    regions = {host.region: host for host in cluster.with_role(Role.MASTER) if host.region}
+    if len(regions) > 1:
+        message = f"the masters are in several regions: {', '.join(sorted(regions))}"
+        reader.complain([*regions.values()][-1].origin("region"), message, expected="one region, with several zones")
+    if cluster.distribution == "bundled" or regions or "domain" in cluster.mesos.master.flags:
+        return
+    regions = {host.region: host for host in cluster.with_role(Role.AGENT) if host.region}
+    if len(regions) > 1:
+        message = "the agents are in several regions, so the masters need one too"
+        reader.complain([*regions.values()][-1].origin("region"), message, expected="a `region` for the masters")

@@ -1,0 +1,121 @@
+"""Registry mirrors and the authorities of private registries. Neither needs a restart of Docker.
+
+daemon.json belongs to the operator, so mesosctl adds and removes only its own mirrors, and records which those are. A
+running daemon reloads them. `mirrors.sh` has the commands.
+"""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import importlib.resources
+import json
+import re
+import shlex
+from collections.abc import Iterator, Sequence
+
+from mesosctl.facts import Facts
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.model import Cluster
+from mesosctl.model.once import once_per_cluster
+from mesosctl.resources.program import without_comments
+from mesosctl.resources.types import Command, File, FileReverted, Resource
+from mesosctl.settings import formats
+from mesosctl.tasks.docker import bridge, daemon_json, restart
+from mesosctl.tasks.docker.repository import source
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.templates.filters import sh
+
+SETTING = "registry-mirrors"
+AUTHORITY = "/etc/docker/certs.d/{}/mesosctl.crt"
+"""Docker reads every `.crt` in a registry's folder at each pull, so the operator's own `ca.crt` stays."""
+
+
+def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
+    wanted = _certificates(cluster)
+    recorded = filter(re.compile(AUTHORITY.format("[^/]+")).fullmatch, sorted(facts.ownership.paths))
+    return [
+        *(File(path=path, content=pem) for path, pem in wanted.items()),
+        *(FileReverted(path=path) for path in recorded if path not in wanted),
+    ]
+
+
+@once_per_cluster
+def _certificates(cluster: Cluster) -> dict[str, str]:
+    """By path. The operator's file may also hold a private key, which must not reach the hosts."""
+    files = cluster.docker.authorities
+    return {AUTHORITY.format(registry): formats.authorities(text) for registry, text in files.items()}
+
+
+def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
+    engine, declared = facts.docker_engine, cluster.docker.mirrors
+    if (not declared and engine.own_mirrors is None) or _unreadable(engine):
+        return []
+    # The bridge's setting is written just before.
+    with_bridge = [] if source(cluster, facts) == "none" else bridge.resources(cluster, facts)
+    text = with_bridge[0].content if with_bridge else engine.settings or ""
+    head = (
+        f"service={sh(engine.service)} docker={sh(engine.client or 'docker')} config={sh(engine.config)} "
+        f"before={_digest(text)}\n{restart.functions()}{_functions()}"
+    )
+    wanted, undone = (_variables(text, addresses, engine.own_mirrors or ()) for addresses in (declared, ()))
+    what = f"registry mirrors {', '.join(declared)}" if declared else "removal of registry mirrors"
+    command = Command(
+        name=f"{what} in {engine.config}",
+        check=f"{head}{wanted}has_mirrors",
+        apply=f"{head}{wanted}set_mirrors",
+        revert=f"{head}{undone}set_mirrors",
+        revert_if='[ -e "$S/docker-mirrors" ]',
+    )
+    return [command]
+
+
+def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Refusal]:
+    engine = facts.docker_engine
+    if (cluster.docker.mirrors or engine.own_mirrors is not None) and (mistake := _unreadable(engine)):
+        what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {mistake}"
+        yield Refusal("docker-mirrors", host, what, "repair that file; Docker would not start again with it")
+    if cluster.docker.mirrors and engine.has_mirror_flag:
+        what = f"Docker has --registry-mirror on its command line, and would not start with mirrors in {engine.config}"
+        yield Refusal("docker-mirrors", host, what, "move that mirror from Docker's options to docker.mirrors")
+
+
+def _unreadable(engine: DockerFacts) -> str:
+    if mistake := daemon_json.mistake(engine.settings):
+        return mistake
+    listed = daemon_json.parse(engine.settings).get(SETTING) or []
+    is_list = isinstance(listed, list) and all(isinstance(address, str) for address in listed)
+    return "" if is_list else f"{SETTING} is not a list of addresses"
+
+
+def _variables(text: str, declared: Sequence[str], recorded: Sequence[str]) -> str:
+    """Those of mirrors.sh, for a file with this text that is to have the `declared` mirrors before the operator's."""
+    settings = daemon_json.parse(text)
+    present: list[str] = settings.get(SETTING) or []
+    operators = [address for address in present if address not in recorded]
+    known = {address.rstrip("/") for address in operators}
+    own = [address for address in declared if address not in known]
+    listed = [*own, *operators]
+
+    def formatted(values: dict[str, object]) -> str:
+        return json.dumps(values, indent=2) + "\n" if values else ""
+
+    to_reload = formatted(settings | {SETTING: listed})
+    if listed == present:
+        after = text
+    elif listed:
+        after = to_reload
+    else:
+        after = formatted({key: value for key, value in settings.items() if key != SETTING})
+    in_effect = "".join(dict.fromkeys(f"{address.rstrip('/')}/ " for address in listed))
+    variables = {"own": " ".join(own), "in_effect": in_effect, "to_reload": to_reload, "after": after}
+    return " ".join(f"{name}={shlex.quote(value)}" for name, value in variables.items()) + "\n"
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest()
+
+
+@functools.cache
+def _functions() -> str:
+    return without_comments(importlib.resources.files(__package__).joinpath("mirrors.sh").read_text())

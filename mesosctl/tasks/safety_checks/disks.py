@@ -1,0 +1,48 @@
+"""Refuses data disks that are not what the inventory says, or that hold somebody else's files.
+
+A PATH disk is a directory like any other, and `ownership` judges it. A MOUNT disk cannot be shared: a task gets all of
+it, and all of it is deleted with the volume.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.facts.disks import DiskFacts
+from mesosctl.model import Cluster, Disk, DiskType, Role
+from mesosctl.tasks.refusal import Refusal, some
+
+
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    for host in cluster.with_role(Role.AGENT):
+        present = facts[host.name].disks if host.name in facts else {}
+        for disk in cluster.agent(host).disks:
+            if disk.path in present:
+                yield from _of_disk(host.name, disk, present[disk.path])
+
+
+def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Refusal]:
+    if disk.type is DiskType.MOUNT and not present.is_mounted:
+        yield Refusal(
+            "disk-not-mounted",
+            host,
+            f"no file system is mounted at the disk {disk.path}, so its volume would be written to the one above it",
+            "mount it, and add it to /etc/fstab; for a plain directory, set `type: path` and a `size`",
+        )
+    elif present.foreign:
+        names = some([name if name.isprintable() else repr(name) for name in sorted(present.foreign)], "or more")
+        yield Refusal(
+            "disk-foreign",
+            host,
+            f"the disk {disk.path} has files that the agent did not write: {names}. A task would get them, and they "
+            "would be deleted with its volume",
+            f"move them away, or declare a directory such as {disk.path}/mesos with `type: path`",
+        )
+    elif disk.size and disk.size > present.size:
+        yield Refusal(
+            "disk-size",
+            host,
+            f"the disk {disk.path} is declared with {disk.size} MB, but its file system has {present.size} MB",
+            "correct `size`, or mount the file system that is meant",
+        )
