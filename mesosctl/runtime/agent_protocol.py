@@ -62,6 +62,15 @@ class RunningExecutor(msgspec.Struct, frozen=True, omit_defaults=True):
     executor: ExecutorInfo = field(name="executor")
 
 
+class Withheld(msgspec.Struct, frozen=True, omit_defaults=True):
+    """Resources of an agent that should not be offered for now. Earlier masters offer them; their tasks then fail."""
+
+    disks: frozenset[str] = field(name="disks", default=frozenset())
+    """The roots of MOUNT disks that hold trash."""
+    ports: frozenset[int] = field(name="ports", default=frozenset())
+    """Ports on which a program listens that was not given them."""
+
+
 class Register(Message, frozen=True, tag="Register"):
     """The first message of a stream. A new agent has no `agent.id`."""
 
@@ -79,6 +88,7 @@ class Register(Message, frozen=True, tag="Register"):
     """Increases with each registration of an agent: how often it was started, and its attempts since then."""
     delegation_key: str | None = field(name="delegation_key", default=None)
     """Signs the requests that the master passes on to this agent (`http/delegation.py`). It is never stored."""
+    withheld: Withheld = field(name="withheld", default=Withheld())
 
 
 class StatusUpdate(Message, frozen=True, tag="StatusUpdate"):
@@ -114,7 +124,9 @@ class History(Message, frozen=True, tag="History"):
 
 
 class Pong(Message, frozen=True, tag="Pong"):
-    pass
+    """The answer to a Ping. Also sent unasked, when `withheld` may have changed."""
+
+    withheld: Withheld = field(name="withheld", default=Withheld())
 
 
 class Unregister(Message, frozen=True, tag="Unregister"):

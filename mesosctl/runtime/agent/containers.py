@@ -7,6 +7,7 @@ import logging
 import os
 from collections.abc import Callable, Coroutine, Sequence
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from mesosctl.runtime import agent_protocol, needed_images
@@ -35,10 +36,12 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState
 from mesosctl.runtime.agent.sandbox import create_sandbox, let_in, open_output, sandbox_path
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
+from mesosctl.runtime.agent.shares import FETCHES, Shares, owner_of
 from mesosctl.runtime.agent.statistics import running
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
-from mesosctl.runtime.agent.volumes import is_volume, link_volumes, volume_path
+from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes, volume_path
+from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.executor.processes import kill_all
@@ -46,6 +49,7 @@ from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
+from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
@@ -100,16 +104,19 @@ class Containers:
         self._working: set[asyncio.Task[None]] = set()
         self.agent = make_agent(self)
         self.master = connect(self.agent)
+        self.withholding = Withholding(self.agent, self.master, volumes, address.ip)
+        self._fetch_shares = Shares(FETCHES)
         surroundings = partial(surroundings_of, self.agent, address.ip)
         self.nested = NestedContainers(
             surroundings,
-            self.fetcher.fetch,
+            self._fetch,
             flags.work_dir,
             address.ip,
             switch_user=flags.switch_user,
             variables=self._shared,
             groups=NestedGroups(self._isolators),
             secrets=self._secrets,
+            confines=flags.confines,
         )
 
     def _containerizer(self, name: str) -> Containerizer:
@@ -190,6 +197,7 @@ class Containers:
 
     def keep_volumes(self, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:
         self._volumes.keep(before, now)
+        self.withholding.volumes_changed()
 
     def show_volumes(self, executor: ExecutorRecord) -> None:
         try:
@@ -265,8 +273,7 @@ class Containers:
             )
         if prefix := self._flags.group_users:
             users = {executor.user, *map(executor.user_of, executor.tasks())}
-            volumes = (volume_path(self._flags.work_dir, each) for each in executor.resources() if is_volume(each))
-            await prepare_accounts(prefix, users, list(volumes))
+            await prepare_accounts(prefix, users, self._volume_paths(executor))
         _create_sandbox(executor)
         self._link_volumes(executor)
         for name in ("stdout", "stderr"):
@@ -280,13 +287,28 @@ class Containers:
         share_authorities(environment, executor, self._flags.sandbox_directory)
         if executor.info.command and executor.info.command.uris:
             to = Destination(executor.container_id, executor.directory, executor.user)
-            await self.fetcher.fetch(executor.info.command.uris, to)
+            await self._fetch(executor.info.command.uris, to)
         if self._images:
             self._images.note(framework)
+        if self._flags.check_task_ports:
+            await self.withholding.require_free_ports(executor)
         await containerizer.launch(executor, environment)
+
+    async def _fetch(self, uris: Sequence[CommandInfo.URI], to: Destination) -> None:
+        """Fetch within the share of the app. The name of a nested container begins with the id of its executor's."""
+        if uris:
+            running = self.agent.registry.find_container(to.container_id.partition(".")[0])
+            async with self._fetch_shares.turn(owner_of(running[1]) if running else ""):
+                await self.fetcher.fetch(uris, to)
+
+    def _volume_paths(self, executor: ExecutorRecord) -> list[Path]:
+        return [volume_path(self._flags.work_dir, volume) for volume in filter(is_volume, executor.resources())]
 
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link persistent volumes into the sandbox. Docker containers mount them: links would be broken there."""
+        if self._flags.close_volumes:
+            for volume in filter(Path.is_dir, self._volume_paths(executor)):
+                close_volume(volume)
         if not in_docker(executor.info.container):
             link = partial(link_volumes, self._flags.work_dir, executor.directory)
             for user in dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks()))):

@@ -91,6 +91,12 @@ class MasterLink:
         self._outgoing: asyncio.Queue[agent_protocol.FromAgent] | None = None
         self._watchdog: Timer | None = None
         self._leaves = False
+        self.withheld = agent_protocol.Withheld()
+
+    def withhold(self, withheld: agent_protocol.Withheld) -> None:
+        """Tell this master, and every later one, what not to offer."""
+        self.withheld = withheld
+        self.send(agent_protocol.Pong(withheld))
 
     def send(self, message: agent_protocol.FromAgent) -> None:
         """Send a message. Dropped while not registered: whatever must not be lost is repeated after registration."""
@@ -203,7 +209,9 @@ class MasterLink:
     ) -> AsyncIterator[bytes]:
         """Iterate over the messages to the master: the registration, then, once the agent is admitted, all others."""
         self._outgoing = outgoing
-        registration = msgspec.structs.replace(self._agent.registration(), delegation_key=self._delegation_key)
+        registration = msgspec.structs.replace(
+            self._agent.registration(), delegation_key=self._delegation_key, withheld=self.withheld
+        )
         yield frame(_encoder.encode(registration))
         await admitted.wait()
         while True:
@@ -225,7 +233,7 @@ class MasterLink:
                     case agent_protocol.Refused():
                         raise AgentRefusedError(message.reason)
                     case agent_protocol.Ping():
-                        self.send(agent_protocol.Pong())
+                        self.send(agent_protocol.Pong(self.withheld))
                     case agent_protocol.SchedulerMessage() if message.executor_id.value in self.recipients:
                         self.recipients[message.executor_id.value](message)
                     case _:

@@ -157,12 +157,13 @@ async def run(flags: AgentFlags) -> None:
         recovered["slave/recovery_errors"] = float(found.errors)
         if flags.recover != CLEANUP:
             containers.start()
+            containers.withholding.volumes_changed()
             gate.open()
             drivers.start()
             recovered["slave/recovery_time_secs"] = clock.monotonic() - began
             collecting = collector.run(flags.disk_watch_interval, reserve)
             chores = (collecting, volumes.run(), keep_bounded(outputs, containers.sandboxes), containers.prune_images())
-            await _serve(flags, agent, containers, *chores)
+            await _serve(flags, agent, containers, *chores, containers.withholding.run())
         else:
             await _clean_up(flags, agent, containers)
     finally:

@@ -168,7 +168,7 @@ class Trash:
 
     def occupied_disks(self) -> set[Path]:
         """Return the MOUNT disks that hold trash. One with a claim is left out: its volume has yet to be created."""
-        return {entry.disk for entry in self._in_place() if entry.record.inside and not entry.record.claim}
+        return {entry.disk for entry in self.disposable() if entry.record.inside and not entry.record.claim}
 
     def _in_place(self) -> list[Entry]:
         """Return the entries that are worth keeping, and whose data are still within the directory of their volume."""

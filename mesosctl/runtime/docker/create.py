@@ -69,6 +69,8 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """None: the image's."""
     resolver: ContainerResolver | None = None
     """None: the host has no names."""
+    process_limit: int | None = None
+    """The task's parameter `pids-limit` takes precedence."""
 
 
 class RequestError(ValueError):
@@ -129,6 +131,8 @@ def create_request(
             **limits_of(place, *limits),
         },
     }
+    if place.process_limit:
+        body["HostConfig"]["PidsLimit"] = place.process_limit
     if drivers := _volume_drivers(container):
         body["HostConfig"]["VolumeDriver"] = drivers
     if user := place.user or (command.user and _user(command.user)):

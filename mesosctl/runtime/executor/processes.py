@@ -11,6 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 _PR_SET_CHILD_SUBREAPER = 36
+_PR_SET_NO_NEW_PRIVS = 38
 _prctl = ctypes.CDLL(None, use_errno=True).prctl
 """Looked up once: executors share it with the fork server."""
 _SANDBOX_VARIABLE = b"MESOS_DIRECTORY="
@@ -118,6 +119,15 @@ def adopt_orphans() -> None:
     Raises OSError.
     """
     if _prctl(_PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
+        raise OSError(ctypes.get_errno(), "prctl")
+
+
+def forgo_new_privileges() -> None:
+    """Let no program give this process or its descendants more rights (PR_SET_NO_NEW_PRIVS). Raises OSError.
+
+    That also keeps them out of cron and at, whose commands are setuid or setgid.
+    """
+    if _prctl(_PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl")
 
 

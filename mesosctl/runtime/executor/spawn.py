@@ -16,6 +16,8 @@ from contextlib import suppress
 
 import msgspec
 
+from mesosctl.runtime.executor.processes import forgo_new_privileges
+
 MAX_MESSAGE_BYTES = 1 << 20
 
 # Variables of an executor's environment
@@ -46,6 +48,7 @@ class Preparation(msgspec.Struct, frozen=True):
     """They are mounted in a new mount namespace."""
     pid_namespace: bool = False
     """Whether the container has its own process ids, and a /proc that shows them."""
+    no_new_privileges: bool = False
 
 
 class SpawnRequest(msgspec.Struct, frozen=True):
@@ -96,6 +99,8 @@ def enter(preparation: Preparation) -> None:
         _become_second()
     for which, soft, hard in preparation.rlimits:
         resource.setrlimit(which, (soft, hard))
+    if preparation.no_new_privileges:
+        forgo_new_privileges()
 
 
 def _join(group: str) -> None:

@@ -50,6 +50,13 @@ class AgentFlags(MesosFlags):
     cgroups_enable_cfs: bool = flag(SWITCH, "false", "Limit containers to their cpus even when more are idle.")
     cgroups_hierarchy: str = flag(PATH, "/sys/fs/cgroup", "Where the host's cgroups are mounted.")
     cgroups_root: str = flag(TEXT, "mesos", "Name of the parent cgroup of all containers.")
+    check_task_ports: bool | None = optional(
+        SWITCH, "Fail a task if a program already listens on one of its ports, and do not offer such ports."
+    )
+    close_volumes: bool | None = optional(SWITCH, "Close a persistent volume to other accounts when a task gets it.")
+    confined_users: str | None = optional(
+        TEXT, "Accounts whose tasks cannot gain rights by setuid programs, separated by commas; see group_users."
+    )
     container_disk_watch_interval: float = flag(
         DURATION, "15secs", "Interval between checks of the containers' disk usage, with the isolator disk/du."
     )
@@ -122,6 +129,9 @@ class AgentFlags(MesosFlags):
     )
     modules: str | None = optional(TEXT, "Parameters of the container logger, as JSON; no module is loaded.")
     port: int = flag(INTEGER, "5051", "Port to listen on.")
+    private_images: bool | None = optional(
+        SWITCH, "Make other groups pull an image themselves if it was pulled with a login that a task brought along."
+    )
     reconfiguration_policy: str = flag(
         TEXT, "equal", "What may change while the agent keeps its id: nothing (equal), or additions only (additive)."
     )
@@ -150,11 +160,18 @@ class AgentFlags(MesosFlags):
         INTEGER, "Number of files to keep per task log, including the current one; by default 5."
     )
     task_log_size: int | None = optional(SIZE, "Rotate stdout, stderr and Docker's log of each task at this size.")
+    task_process_limit: int | None = optional(INTEGER, "The most processes and threads that a task may have.")
     volume_retention: float | None = optional(
         DURATION, "How long the trash keeps a destroyed persistent volume. By default it is deleted at once."
     )
     work_dir: str = required(PATH, "Directory for sandboxes and the agent's state.")
     zk_session_timeout: float = flag(DURATION, "10secs", "Timeout of the ZooKeeper session.")
+
+    def confines(self, user: str | None) -> bool:
+        """Check whether an account is among `confined_users`. The accounts of groups go with `group_users`."""
+        names = {name.strip() for name in (self.confined_users or "").split(",")} - {""}
+        is_of_group = self.group_users in names and (user or "").startswith(f"{self.group_users}-")
+        return user in names or is_of_group
 
     @property
     def log_files(self) -> int:

@@ -222,7 +222,15 @@ class MemoryIsolator(CgroupIsolator):
 
 
 class PidsIsolator(CgroupIsolator):
-    """Counts processes and threads. Mesos has no resource for them; RLMT_NPROC limits them."""
+    """Counts processes and threads, and limits them if `most` is given. Mesos has no resource for them."""
+
+    def __init__(self, groups: ContainerGroups, most: int | None = None) -> None:
+        super().__init__(groups)
+        self._most = most
+
+    def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
+        if first and self._most:
+            self._main.write(container_id, "pids.max", self._most)
 
     def usage(self, container_id: str) -> Json:
         return {

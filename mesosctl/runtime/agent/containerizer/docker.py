@@ -16,14 +16,16 @@ from contextlib import suppress
 import msgspec
 
 from mesosctl.runtime.agent.containerizer.base import MB, Json, LaunchError, holding
-from mesosctl.runtime.agent.containerizer.login import find_login
+from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
 from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
+from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
+from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
 from mesosctl.runtime.agent.volumes import bind_volumes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
@@ -73,6 +75,8 @@ class DockerContainerizer:
         self._variables = configured_variables(flags.executor_environment_variables)
         self._updating = asyncio.Lock()
         self._pulls = Timings()
+        self._pull_shares = Shares(PULLS)
+        self._private = PrivateImages(flags.work_dir) if flags.private_images else None
         self._pending: set[asyncio.Task[None]] = set()
 
     def supports(self, container: ContainerInfo | None) -> bool:
@@ -118,6 +122,7 @@ class DockerContainerizer:
             variables=self._variables,
             secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
             resolver=container_resolver(),
+            process_limit=self._flags.task_process_limit,
         )
 
     async def _as_in_mesos(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
@@ -140,18 +145,28 @@ class DockerContainerizer:
         return msgspec.structs.replace(place, log_driver=self._log_driver, log_options=options)
 
     async def _provide(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
-        """Pull the image if it is missing, or if the task asks for a fresh one."""
-        if not docker.force_pull_image and await self._engine.has_image(docker.image):
+        """Pull the image if the task cannot have the cached one, or asks for a fresh one."""
+        owner = owner_of(executor)
+        if not docker.force_pull_image and await self._is_cached_for(docker.image, owner):
             return
-        login = await asyncio.to_thread(
-            find_login,
-            docker.image,
-            executor.directory,
-            self._flags.docker_config,
-            docker_image(executor.info.container),
-        )
+        async with self._pull_shares.turn(owner):
+            # Another task of the app may have pulled it meanwhile.
+            if docker.force_pull_image or not await self._is_cached_for(docker.image, owner):
+                await self._pull(docker, executor)
+
+    async def _is_cached_for(self, name: str, owner: str) -> bool:
+        if self._private is None:
+            return await self._engine.has_image(name)
+        image = await self._engine.image(name)
+        return image is not None and self._private.may_use(image["Id"], owner)
+
+    async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
+        own = docker_image(executor.info.container)
+        has_own_login = login_of_task(docker.image, executor.directory, own) is not None
+        login = await asyncio.to_thread(find_login, docker.image, executor.directory, self._flags.docker_config, own)
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
+        cached = {image["Id"] for image in await self._engine.images()} if self._private and has_own_login else set()
         began = self._clock.monotonic()
         try:
             async with self.images.pulling(docker.image):
@@ -159,6 +174,11 @@ class DockerContainerizer:
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pulls.add(self._clock.monotonic() - began)
+        if self._private and (image := await self._engine.image(docker.image)):
+            if has_own_login:
+                self._private.admit(image["Id"], owner_of(executor), was_cached=image["Id"] in cached)
+            else:
+                self._private.publish(image["Id"])
 
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # the container of a task never changes

@@ -23,6 +23,7 @@ from mesosctl.runtime.agent.containerizer.disk import DiskIsolator
 from mesosctl.runtime.agent.containerizer.posix import (
     NamesIsolator,
     PidNamespaceIsolator,
+    PrivilegesIsolator,
     RlimitsIsolator,
     VolumesIsolator,
 )
@@ -65,6 +66,7 @@ def isolators(flags: AgentFlags) -> list[Isolator]:
         names += [each for each in _ALIASES.get(name, (name,)) if each and each not in names]
     found: list[Isolator] = [
         RlimitsIsolator(),
+        PrivilegesIsolator(flags.confines),
         NamesIsolator(),  # before the volumes, one of which may be /etc/resolv.conf
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
         *_tracker(flags),
@@ -81,11 +83,15 @@ def isolators(flags: AgentFlags) -> list[Isolator]:
             found.append(DiskIsolator(flags.container_disk_watch_interval, enforce=flags.enforce_container_disk_quota))
         elif name not in _ALWAYS and name not in IGNORED_ISOLATORS:
             raise ValueError(f"Unknown or unsupported isolator '{name}'")
-    if flags.enforce_container_mem and "cgroups/mem" not in names:
-        try:
-            found.append(_cgroup_isolator("cgroups/mem", flags))
-        except ValueError as error:
-            log.warning("The memory of tasks outside Docker is not limited: %s", error)
+    for name, is_wanted, limited in (
+        ("cgroups/mem", flags.enforce_container_mem, "memory"),
+        ("cgroups/pids", flags.task_process_limit, "number of processes"),
+    ):
+        if is_wanted and name not in names:
+            try:
+                found.append(_cgroup_isolator(name, flags))
+            except ValueError as error:
+                log.warning("The %s of tasks outside Docker is not limited: %s", limited, error)
     return found
 
 
@@ -115,7 +121,7 @@ def _cgroup_isolator(name: str, flags: AgentFlags) -> Isolator:
             case "cgroups/mem":
                 return MemoryIsolator(_groups("memory", hierarchies, flags))
             case "cgroups/pids":
-                return PidsIsolator(_groups("pids", hierarchies, flags))
+                return PidsIsolator(_groups("pids", hierarchies, flags), flags.task_process_limit)
     except OSError as error:
         raise ValueError(f"Isolator '{name}' cannot work on this host: {error}") from None
     raise ValueError(f"Unknown or unsupported isolator '{name}'")

@@ -41,6 +41,16 @@ def find_login(
 
     Raises ValueError for an invalid file, OSError if a helper cannot tell.
     """
+    if login := login_of_task(image, sandbox, own):
+        return login
+    if not agent_config:
+        return None
+    parsed, registry = _parse(agent_config), registry_of(image)
+    return _from_helper(parsed, registry) or _login(parsed, registry)
+
+
+def login_of_task(image: str, sandbox: str, own: Image.Docker | None) -> Mapping[str, str] | None:
+    """Return the AuthConfig that a task has brought along, or None. Raises ValueError."""
     registry = registry_of(image)
     if own and own.credential:
         return {
@@ -52,10 +62,7 @@ def find_login(
     for config in (given, _read(sandbox, ".docker/config.json"), _read(sandbox, ".dockercfg")):
         if config and (login := _login(_parse(config), registry)):
             return login
-    if not agent_config:
-        return None
-    parsed = _parse(agent_config)
-    return _from_helper(parsed, registry) or _login(parsed, registry)
+    return None
 
 
 def registry_of(image: str) -> str:

@@ -1,9 +1,10 @@
-"""The isolators that need no control groups: resource limits, names, volumes and pid namespaces."""
+"""The isolators that need no control groups: resource limits, privileges, names, volumes and pid namespaces."""
 
 from __future__ import annotations
 
 import os
 import resource
+from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
@@ -42,6 +43,16 @@ def _rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
     if limit.soft > limit.hard:
         raise ValueError(f"The soft limit of {limit.type} is above the hard one")
     return which, limit.soft, limit.hard
+
+
+class PrivilegesIsolator(Isolator):
+    """Keeps the tasks of `--confined_users` from gaining rights. `NestedContainers` does so for those of pods."""
+
+    def __init__(self, confines: Callable[[str | None], bool]) -> None:
+        self._confines = confines
+
+    def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
+        return {"no_new_privileges": self._confines(executor.user)}
 
 
 class NamesIsolator(Isolator):

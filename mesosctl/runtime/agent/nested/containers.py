@@ -37,6 +37,7 @@ from mesosctl.runtime.executor.exits import exit_of
 from mesosctl.runtime.executor.processes import (
     adopt_orphans,
     descendants,
+    forgo_new_privileges,
     kill_all,
     kill_tree,
     members,
@@ -138,11 +139,13 @@ class NestedContainers:
         variables: Mapping[str, str] | None = None,
         groups: NestedGroups | None = None,
         secrets: SecretFiles | None = None,
+        confines: Callable[[str | None], bool] = lambda user: False,
     ) -> None:
         """`executor` returns the surroundings in an executor's container while it runs. `fetch` raises LaunchError.
 
-        `variables`: see `host_variables`.
+        `variables`: see `host_variables`. `confines` says whose processes must not gain rights.
         """
+        self._confines = confines
         self._variables = variables or {"PATH": os.environ.get("PATH", os.defpath)}
         self._groups = groups or NestedGroups()
         self._secrets = secrets or SecretFiles(work_dir)
@@ -346,7 +349,10 @@ class NestedContainers:
         if way:
             executable, arguments, user = way.command[0], [*way.command, executable, *arguments[1:]], None
         outside = replace(surroundings, environment=way.environment) if way else surroundings
-        spawn = partial(_spawn, executable, arguments, outside, user, tty, adopts)
+        preparations = [adopt_orphans] if adopts else []
+        if self._confines(surroundings.user):
+            preparations.append(forgo_new_privileges)
+        spawn = partial(_spawn, executable, arguments, outside, user, tty, preparations)
         switchboard: Switchboard | None = None
         keep = partial(_open_output, self._outermost(container_id), surroundings)
         if attachable:
@@ -446,14 +452,19 @@ def _spawn(
     surroundings: Surroundings,
     user: str | None,
     tty: TTYInfo | None,
-    adopts: bool,
+    preparations: Sequence[Callable[[], None]],
     stdin: int,
     stdout: int,
     stderr: int,
 ) -> int:
-    """Start a process in its own session, with its terminal if it has one, and as a subreaper if it `adopts`.
+    """Start a process in its own session, with its terminal if it has one. It calls `preparations` first.
 
     Raises OSError and SubprocessError."""
+
+    def prepare() -> None:
+        for preparation in preparations:
+            preparation()
+
     if tty:
         executable, arguments = in_session(executable, arguments)
     process = subprocess.Popen(
@@ -465,7 +476,7 @@ def _spawn(
         stdout=stdout,
         stderr=stderr,
         start_new_session=tty is None,
-        preexec_fn=adopt_orphans if adopts else None,
+        preexec_fn=prepare if preparations else None,
         **identity(user),
     )
     process.returncode = 0  # reaped elsewhere, not by Popen

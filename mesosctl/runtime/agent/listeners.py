@@ -1,0 +1,82 @@
+"""Finds the programs that listen on TCP ports of this host, in the kernel's tables (proc_net(5))."""
+
+from __future__ import annotations
+
+import errno
+import ipaddress
+import os
+import pwd
+import socket
+import struct
+from collections.abc import Iterable
+from contextlib import suppress
+from pathlib import Path
+from typing import NamedTuple
+
+_LISTENING = "0A"
+_ADDRESS, _STATE, _UID, _INODE = 1, 3, 7, 9
+"""Columns of /proc/net/tcp."""
+_REACHED_BY_CHECKS = ("0.0.0.0", "::", "127.0.0.1", "::1")
+
+
+class Listener(NamedTuple):
+    uid: int
+    inode: int
+
+
+def any_is_bound(ports: Iterable[int]) -> bool:
+    """Check quickly whether one of these ports may have a listener. The tables of a busy host take long to read."""
+    for port in ports:
+        for family in (socket.AF_INET, socket.AF_INET6):
+            try:
+                with socket.socket(family) as probe:
+                    probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+                    probe.bind(("", port))
+            except OSError as error:
+                if error.errno in (errno.EADDRINUSE, errno.EACCES):
+                    return True
+    return False
+
+
+def listeners(ip: str) -> dict[int, Listener]:
+    """Return by port who would answer a health check on the agent's address `ip`, or on loopback.
+
+    A listener on another address, such as that of a VIP, is in nobody's way.
+    """
+    by_port = {}
+    for table in ("tcp", "tcp6"):
+        with suppress(FileNotFoundError), open(f"/proc/net/{table}", encoding="ascii") as lines:  # no IPv6
+            for columns in map(str.split, lines):
+                if columns[_STATE] == _LISTENING:
+                    address, _, port = columns[_ADDRESS].partition(":")
+                    if _readable(address) in (ip, *_REACHED_BY_CHECKS):
+                        by_port[int(port, 16)] = Listener(int(columns[_UID]), int(columns[_INODE]))
+    return by_port
+
+
+def describe(listener: Listener) -> str:
+    """Name the program of a listener. Its arguments are left out: they may be another group's secrets."""
+    try:
+        user = pwd.getpwuid(listener.uid).pw_name
+    except KeyError:
+        user = str(listener.uid)
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        with suppress(OSError):  # it has ended, or this agent is not root
+            if any(_target(link) == f"socket:[{listener.inode}]" for link in Path("/proc", pid, "fd").iterdir()):
+                name = Path("/proc", pid, "comm").read_text(errors="replace").strip()
+                return f"{name} (pid {pid}, user {user})"
+    return f"a program of the user {user}"
+
+
+def _target(link: Path) -> str:
+    try:
+        return os.readlink(link)
+    except OSError:  # it was closed a moment ago
+        return ""
+
+
+def _readable(address: str) -> str:
+    """The tables show each 32 bits of an address as a number in the host's byte order."""
+    words = (int(address[start : start + 8], 16) for start in range(0, len(address), 8))
+    parsed = ipaddress.ip_address(b"".join(struct.pack("=I", word) for word in words))
+    return str(getattr(parsed, "ipv4_mapped", None) or parsed)

@@ -1,0 +1,97 @@
+"""Keeps from tasks what the agent owns but cannot give them: occupied ports, and MOUNT disks that hold trash.
+
+The master stops offering both, so a framework places its next task elsewhere.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import Iterable
+
+from mesosctl.runtime.agent.containerizer.base import LaunchError
+from mesosctl.runtime.agent.core import Agent
+from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe, listeners
+from mesosctl.runtime.agent.master_link import MasterLink
+from mesosctl.runtime.agent.records import ExecutorRecord
+from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
+from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk
+from mesosctl.runtime.agent_protocol import Withheld
+from mesosctl.runtime.protocol.resources import Resource
+
+log = logging.getLogger(__name__)
+
+_WATCH_SECONDS = 2.0
+_CLOSING_SECONDS = 1.0
+"""Docker's proxy may hold the port of the previous task for a moment."""
+_LAST_PORT = 65535
+
+
+class Withholding:
+    def __init__(self, agent: Agent, master: MasterLink, volumes: VolumeKeeper, ip: str) -> None:
+        self._agent = agent
+        self._master = master
+        self._volumes = volumes
+        self._ip = ip
+        self._ports: set[int] = set()
+
+    async def require_free_ports(self, executor: ExecutorRecord) -> None:
+        """Raise LaunchError if something listens on a port of a new container: it would pass the task's checks."""
+        ports = _ports_of(executor.resources())
+        if not ports or not await asyncio.to_thread(any_is_bound, ports):
+            return
+        await asyncio.sleep(_CLOSING_SECONDS)
+        listening = await self._listeners()
+        if not (occupied := ports & listening.keys()):
+            return
+        others = (other for _, other in self._agent.registry.executors() if other is not executor)
+        granted = _ports_of(resource for other in others for resource in other.resources())
+        self._ports |= (_ports_of(self._agent.info.resources) & listening.keys()) - granted
+        self._report()
+        program = await asyncio.to_thread(describe, listening[min(occupied)])
+        log.warning("Not offering %d ports that are in use, such as %d by %s", len(self._ports), min(occupied), program)
+        raise LaunchError(f"Port {min(occupied)} is already in use by {program}")
+
+    def volumes_changed(self) -> None:
+        """The master withholds a MOUNT disk from the moment its volume is destroyed, so it always needs an answer."""
+        if any(map(is_whole_disk, self._agent.info.resources)):
+            self._master.withhold(self._withheld())
+
+    async def run(self) -> None:
+        """Give ports and disks back once they are free. Never returns."""
+        while True:
+            if watched := set(self._ports):
+                freed = watched - (await self._listeners()).keys()
+                self._ports -= freed
+            self._report()
+            await asyncio.sleep(_WATCH_SECONDS)
+
+    async def _listeners(self) -> dict[int, Listener]:
+        try:
+            return await asyncio.to_thread(listeners, self._ip)
+        except OSError as error:
+            log.warning("Cannot tell which ports are in use: %s", error)
+            return {}
+
+    def _report(self) -> None:
+        if (withheld := self._withheld()) != self._master.withheld:
+            self._master.withhold(withheld)
+
+    def _withheld(self) -> Withheld:
+        occupied = self._volumes.trash.occupied_disks()
+        disks = (disk for disk in self._agent.info.resources if is_whole_disk(disk))
+        roots = (_root(disk) for disk in disks if disk_root(self._volumes.work_dir, disk) in occupied)
+        return Withheld(disks=frozenset(roots), ports=frozenset(self._ports))
+
+
+def _root(disk: Resource) -> str:
+    """The root of a MOUNT disk as the master knows it, which may be relative to the work directory."""
+    source = disk.disk.source if disk.disk else None
+    return (source.mount.root if source and source.mount else None) or ""
+
+
+def _ports_of(resources: Iterable[Resource]) -> set[int]:
+    spans = (
+        span for resource in resources if resource.name == "ports" and resource.ranges for span in resource.ranges.range
+    )
+    return {port for span in spans for port in range(span.begin, min(span.end, _LAST_PORT) + 1)}

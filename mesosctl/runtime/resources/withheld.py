@@ -1,0 +1,30 @@
+"""Takes what an agent withholds out of the resources that the master offers."""
+
+from __future__ import annotations
+
+from mesosctl.runtime.agent_protocol import Withheld
+from mesosctl.runtime.resources.algebra import Resources
+from mesosctl.runtime.resources.amounts import Amount, Ranges
+from mesosctl.runtime.resources.kinds import ResourceKind
+
+
+def without_withheld(resources: Resources, withheld: Withheld) -> Resources:
+    """Volumes and dynamically reserved ports stay: their task cannot go elsewhere, and should learn why it fails."""
+    ports = Ranges.of((port, port) for port in withheld.ports)
+
+    def left(kind: ResourceKind, amount: Amount) -> Amount:
+        if kind.name == "ports" and isinstance(amount, Ranges) and not kind.dynamic:
+            return amount - ports
+        return amount
+
+    return resources.filter(lambda kind: kind.volume or _mount_root(kind) not in withheld.disks).map(left)
+
+
+def disks_of_volumes(resources: Resources) -> frozenset[str]:
+    """Return the roots of the MOUNT disks that are persistent volumes."""
+    return frozenset(root for kind, _ in resources.items() if kind.volume and (root := _mount_root(kind)))
+
+
+def _mount_root(kind: ResourceKind) -> str | None:
+    source = kind.disk.source if kind.disk else None
+    return source.mount.root if source and source.mount else None

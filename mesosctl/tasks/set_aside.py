@@ -1,0 +1,31 @@
+"""Turns the items that a server has set aside into problems, which `status` and `doctor` name."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+
+import msgspec
+
+from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
+from mesosctl.report import HostFailure
+from mesosctl.tasks.ask import unpacked
+from mesosctl.text import printable
+
+CAUSE = "set-aside"
+_SHOWN_CHARACTERS = 80
+
+
+def read(word: str) -> tuple[SetAside, ...]:
+    """The items in a `packed` answer. A server of an earlier release has none."""
+    try:
+        return msgspec.convert(unpacked(word), SetAsideItems).set_aside
+    except msgspec.ValidationError:
+        return ()
+
+
+def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[HostFailure]:
+    """`fix` says how to repair or delete an item."""
+    for item in items:
+        name = item.id if len(item.id) <= _SHOWN_CHARACTERS else f"{item.id[:_SHOWN_CHARACTERS]}…"
+        message = printable(f"the {item.kind} {name} is set aside: {item.reason}")
+        yield HostFailure(cause=CAUSE, message=message, fix=printable(fix(item)))
