@@ -214,7 +214,12 @@ PATH_LENGTH = InputLimit("path_length", 4096, LimitUnit.CHARACTERS, "A path or a
 PATTERN_LENGTH = InputLimit("pattern_length", 4096, LimitUnit.CHARACTERS, "The value of a constraint.")
 TEXT_LENGTH = InputLimit("text_length", 2**17, LimitUnit.CHARACTERS, "A command, an argument or a value.")
 
-DEFINITION_SIZE = InputLimit("definition_size", 2**20, LimitUnit.BYTES, "An app, a pod or a job, as JSON.")
+DEFINITION_SIZE = InputLimit(
+    "definition_size",
+    2**20,
+    LimitUnit.BYTES,
+    "An app, a pod or a job, as JSON. The variables and labels of a pod count for each container.",
+)
 VOLUME_NAME = InputLimit(
     "volume_name",
     218,
@@ -229,6 +234,9 @@ TOTAL_DEPENDENCIES = InputLimit(
     "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
 )
 TOTAL_JOBS = InputLimit("total_jobs", 5000, LimitUnit.ITEMS, "All jobs.")
+TOTAL_JOB_RUNS = InputLimit(
+    "total_job_runs", 10_000, LimitUnit.ITEMS, "Active runs of all jobs. A job without one can always start one."
+)
 TOTAL_SECRETS = InputLimit("total_secrets", 5000, LimitUnit.ITEMS, "All secrets.")
 
 LimitTable = dict[InputLimit, str]
@@ -335,5 +343,5 @@ LIMIT_TABLES: dict[str, LimitTable] = {
 MARATHON_LIMITS: tuple[InputLimit, ...] = (
     *dict.fromkeys(limit for table in LIMIT_TABLES.values() for limit in table),
     *(DEFINITION_SIZE, VOLUME_NAME),
-    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_JOBS, TOTAL_SECRETS),
+    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_JOBS, TOTAL_JOB_RUNS, TOTAL_SECRETS),
 )

@@ -29,6 +29,8 @@ Limited = App | Pod | Group | JobSpec
 _KINDS: dict[type, str] = {App: "app", Pod: "pod", Group: "group", JobSpec: "job"}
 _MOST_REPORTED = 10
 _SHOWN_CHARACTERS = 80
+_encode = msgspec.json.encode
+_replace = msgspec.structs.replace
 
 
 class _Overrun(NamedTuple):
@@ -69,6 +71,17 @@ def overlong_volumes(spec: RunSpec) -> list[Violation]:
     limit = field_table.VOLUME_NAME
     overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
     return [_violation(size, Limits()) for size in overlong]
+
+
+def definition_size(item: RunSpec | JobSpec) -> int:
+    """Its bytes as JSON, without what scaling changes: a definition at or over the limit can still be scaled."""
+    if isinstance(item, JobSpec):
+        return len(_encode(item))
+    if isinstance(item, App):
+        return len(_encode(_replace(item, instances=0, version="", versionInfo=None)))
+    # A launch repeats the variables and labels of a pod for each of its containers.
+    repeated = (len(item.containers) - 1) * len(_encode((item.environment, item.labels)))
+    return repeated + len(_encode(_replace(item, scaling=None, version="", versionInfo=None)))
 
 
 def _violation(overrun: _Overrun, limits: Limits) -> Violation:
@@ -143,20 +156,11 @@ def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
     """The sizes that several fields make up together, whether or not they are over their limits."""
     if isinstance(item, Group):
         return
-    yield _Overrun(field_table.DEFINITION_SIZE, _definition_size(item), "/", "/")
+    yield _Overrun(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
     if isinstance(item, Pod):
         yield _Overrun(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
     if not isinstance(item, JobSpec):
         yield from _volume_names(item)
-
-
-def _definition_size(item: RunSpec | JobSpec) -> int:
-    """Without what scaling changes, so that a definition at or over the limit can still be scaled."""
-    if isinstance(item, App):
-        item = msgspec.structs.replace(item, instances=0, version="", versionInfo=None)
-    elif isinstance(item, Pod):
-        item = msgspec.structs.replace(item, scaling=None, version="", versionInfo=None)
-    return len(msgspec.json.encode(item))
 
 
 def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
@@ -191,7 +195,7 @@ def _changed_excess(old: Group, new: Group, limits: Limits) -> Iterator[Violatio
 
 def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Violation]:
     for violation in violations:
-        yield msgspec.structs.replace(violation, message=f"in {item.id}: {violation.message}", id=item.id)
+        yield _replace(violation, message=f"in {item.id}: {violation.message}", id=item.id)
 
 
 def _total_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:

@@ -276,10 +276,12 @@ def test_kills_are_sent_again_until_the_task_has_ended() -> None:
     world.delete("/sleep")
     assert len(world.effects.kills) == 2
     world.clock.advance(31)
-    assert len(world.effects.kills) == 4
+    assert len(world.effects.kills) == 5, "both are repeated, which makes room for the third"
     first = world.effects.kills[0][0]
     world.status(first, TaskState.TASK_KILLED)
-    assert len({task for task, _, _ in world.effects.kills}) == 3
+    world.effects.kills.clear()
+    world.clock.advance(30)
+    assert len({task for task, _, _ in world.effects.kills} - {first}) == len(world.effects.kills) == 2
 
 
 def test_a_deployment_locks_its_apps() -> None:

@@ -13,7 +13,7 @@ from mesosctl.runtime.marathon import probes
 def test_a_refused_connection_is_reported_in_plain_words(protocol):
     async def cause(port):
         result = asyncio.get_running_loop().create_future()
-        probe = SimpleNamespace(protocol=protocol, host="127.0.0.1", port=port, path="/", timeout=120)
+        probe = SimpleNamespace(protocol=protocol, host="127.0.0.1", port=port, path="/", timeout=120, app_id="/a")
         async with probes.Prober(1) as prober:
             prober.start(probe, lambda _, outcome: result.set_result(outcome))
             return (await result).cause

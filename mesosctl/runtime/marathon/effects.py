@@ -42,7 +42,16 @@ class Effects:
                 log.error("The master rejected a call: %s", error)
 
     def accept(self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float) -> None:
-        self._calls.put_nowait(self._scheduler.operate(offers, operations, refuse_seconds=refuse_seconds))
+        self._calls.put_nowait(self._accept(offers, operations, refuse_seconds))
+
+    async def _accept(
+        self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float
+    ) -> None:
+        try:
+            await self._scheduler.operate(offers, operations, refuse_seconds=refuse_seconds)
+        except RefusedError:
+            await self._scheduler.decline(offers, refuse_seconds=refuse_seconds)  # or Marathon would keep them for ever
+            raise
 
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None:
         self._calls.put_nowait(self._scheduler.decline(offers, refuse_seconds=refuse_seconds))

@@ -6,6 +6,7 @@ import asyncio
 import errno
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from typing import Self
 
 import aiohttp
@@ -14,6 +15,7 @@ from yarl import URL
 
 from mesosctl.runtime.coordination.address import HostPort
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, Purpose
+from mesosctl.runtime.marathon.fair_share import FairShare
 
 MAX_BODY_BYTES = 10_000
 """Bytes that are read of a readiness check's answer."""
@@ -24,7 +26,7 @@ Found = Callable[[Probe, ProbeResult], None]
 class Prober:
     def __init__(self, at_once: int = 256) -> None:
         """`at_once`: how many probes may be in progress. A new leader has to probe all tasks."""
-        self._turns = asyncio.Semaphore(at_once)
+        self._slots: FairShare[tuple[Probe, Found]] = FairShare(at_once)
 
     async def __aenter__(self) -> Self:
         # Certificates of tasks are seldom signed by anybody: a check asks whether they answer, not who they are.
@@ -40,15 +42,25 @@ class Prober:
 
     def start(self, probe: Probe, found: Found) -> None:
         """Send a probe once it is its turn. `found` gets the result within the probe's timeout."""
-        if self._session.closed:  # the core's timers go on until the program ends
-            return
-        task = asyncio.create_task(self._run(probe, found))
-        self._running.add(task)
-        task.add_done_callback(self._running.discard)
+        self._slots.add(probe.app_id, (probe, found))
+        self._begin_next()
+
+    def _begin_next(self) -> None:
+        # The core's timers go on until the program ends.
+        while not self._session.closed and (turn := self._slots.take()):
+            task = asyncio.create_task(self._run(*turn))
+            self._running.add(task)
+            task.add_done_callback(partial(self._ended, turn[0]))
+
+    def _ended(self, probe: Probe, task: asyncio.Task[None]) -> None:
+        self._running.discard(task)
+        self._slots.release(probe.app_id)
+        if not task.cancelled():
+            self._begin_next()
 
     async def _run(self, probe: Probe, found: Found) -> None:
         try:
-            async with self._turns, asyncio.timeout(probe.timeout):
+            async with asyncio.timeout(probe.timeout):
                 result = await (_connect(probe) if probe.protocol == "TCP" else self._request(probe))
         except TimeoutError:
             result = ProbeResult(connected=False, cause=f"No answer within {probe.timeout:g} s")

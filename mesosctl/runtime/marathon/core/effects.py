@@ -105,6 +105,8 @@ class Probe(msgspec.Struct, frozen=True):
     port: int
     path: str = "/"
     timeout: float = 20.0
+    app_id: str = ""
+    """Each app gets a fair share of the probes that run at once."""
 
 
 class ProbeResult(msgspec.Struct, frozen=True):

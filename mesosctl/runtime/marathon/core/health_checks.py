@@ -178,6 +178,7 @@ class HealthChecks:
             port=target[1],
             path=check.path or "/",
             timeout=float(check.timeoutSeconds),
+            app_id=instance.app_id,
         )
         self._effects.probe(probe)
 
@@ -328,6 +329,7 @@ class ReadinessChecks:
             port=target[1],
             path=check.path,
             timeout=float(check.timeoutSeconds),
+            app_id=instance.app_id,
         )
         self._effects.probe(probe)
 

@@ -29,6 +29,7 @@ from mesosctl.runtime.marathon.core.structs import (
     origin,
 )
 from mesosctl.runtime.marathon.core.task_info import kill_policy
+from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 
@@ -362,15 +363,20 @@ _INGRESS_MEMORY_SECONDS = 300.0
 
 
 class KillQueue:
-    """Kills in progress: a limited number at a time, each repeated until the task has ended."""
+    """Kills in progress: a limited number at a time, each repeated until the task has ended.
+
+    Apps take turns, and a kill that had to be repeated makes room for the next: tasks that are slow to end delay no
+    other app's release for long.
+    """
 
     def __init__(self, options: Options, clock: Clock, effects: MarathonEffects) -> None:
         self._options = options
         self._clock = clock
         self._effects = effects
-        self._waiting: dict[str, Instance] = {}
+        self._waiting: TurnQueue[Instance] = TurnQueue()
         self._sent: dict[str, tuple[Instance, Timer]] = {}
         """Both by task id: a pod's instance is there once for each of its tasks."""
+        self._repeated: set[str] = set()
         self._leaving: dict[str, Timer] = {}
         self._ingress_seen: float | None = None
         self._names_seen: float | None = None
@@ -410,7 +416,7 @@ class KillQueue:
         self._leaving.pop(instance.task_id, None)
         for task in instance.tasks:
             if task.id not in self._sent and not task.condition.terminal:
-                self._waiting[task.id] = instance
+                self._waiting.put(instance.app_id, task.id, instance)
         self._send_some()
 
     def pending(self, task_id: str) -> bool:
@@ -418,7 +424,8 @@ class KillQueue:
 
     def ended(self, task_id: str) -> None:
         """The task has ended, or was given up."""
-        self._waiting.pop(task_id, None)
+        self._waiting.discard(task_id)
+        self._repeated.discard(task_id)
         if timer := self._leaving.pop(task_id, None):
             timer.cancel()
         if sent := self._sent.pop(task_id, None):
@@ -431,12 +438,16 @@ class KillQueue:
             self._send(task_id, instance)
 
     def _send_some(self) -> None:
-        while self._waiting and len(self._sent) < self._options.kill_chunk:
-            task_id = next(iter(self._waiting))
-            self._send(task_id, self._waiting.pop(task_id))
+        while self._waiting and len(self._sent) - len(self._repeated) < self._options.kill_chunk:
+            self._send(*self._waiting.take())
+
+    def _repeat(self, task_id: str, instance: Instance) -> None:
+        self._repeated.add(task_id)
+        self._send(task_id, instance)
+        self._send_some()
 
     def _send(self, task_id: str, instance: Instance) -> None:
-        timer = self._clock.after(self._options.kill_retry, lambda: self._send(task_id, instance))
+        timer = self._clock.after(self._options.kill_retry, lambda: self._repeat(task_id, instance))
         self._sent[task_id] = (instance, timer)
         agent = instance.agent.id if instance.agent else None
         self._effects.kill(task_id, agent, None if isinstance(instance.app, Pod) else kill_policy(instance.app))

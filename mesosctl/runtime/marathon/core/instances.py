@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 import msgspec
@@ -34,6 +35,8 @@ class Instances:
         """Ids of instances to launch, by app."""
         self._of_next_task: dict[str, str] = {}
         """Ids of instances without a task, by the id of their next one."""
+        self._placed: dict[str, Counter[TaskAgent]] = {}
+        """For apps whose constraints were checked: how many instances each agent has."""
 
     def load(self, instances: Iterable[Instance]) -> None:
         """Add instances from the store."""
@@ -84,26 +87,31 @@ class Instances:
         """Ids of the apps that have instances to launch."""
         return list(self._waiting)
 
-    def next_waiting(self, app_id: str, reserved: Container[str] = ()) -> Instance | None:
+    def next_waiting(self, app_id: str, reserved: Iterable[str] = ()) -> Instance | None:
         """The instance to launch next: one with a reservation in `reserved` (ids), else one without any, else the
         first."""
         first = next((self._all[id] for id in self._waiting.get(app_id, ())), None)
         if first is None or not first.app.resident:
             return first
-        waiting = [self._all[id] for id in self._waiting[app_id]]
-        here = (i for i in waiting if i.reservation and i.reservation.id in reserved)
-        return next(here, None) or next((i for i in waiting if not i.reservation), first)
+        waiting = self._waiting[app_id]
+        for reservation_id in reserved:
+            if (instance_id := self._of_reservation.get(reservation_id, "")) in waiting:
+                return self._all[instance_id]
+        return next((self._all[id] for id in waiting if not self._all[id].reservation), first)
 
     def count_waiting(self, app_id: str) -> int:
         return len(self._waiting.get(app_id, ()))
 
-    def agents(self, app_id: str) -> list[TaskAgent]:
-        """The agents of an app's instances, for its constraints. Inactive instances do not count."""
-        return [
-            instance.agent
-            for instance in self._of_app.get(app_id, {}).values()
-            if instance.agent and instance.condition is not Condition.UNREACHABLE_INACTIVE
-        ]
+    def count_without_task(self) -> int:
+        return len(self._of_next_task)
+
+    def agents(self, app_id: str) -> Counter[TaskAgent]:
+        """How many of an app's instances each agent has, for its constraints. The caller must not change it."""
+        if app_id not in self._of_app:
+            return Counter()
+        if app_id not in self._placed:
+            self._placed[app_id] = Counter(filter(None, map(_occupied_agent, self._of_app[app_id].values())))
+        return self._placed[app_id]
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
         """Store a new or changed instance, then call `then`. `quiet`: without an event."""
@@ -127,6 +135,7 @@ class Instances:
         self._launched |= launched
         self._all[instance.id] = instance
         self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
+        self._count_placement(instance, 1)
         if instance.reservation:
             self._of_reservation[instance.reservation.id] = instance.id
             if instance.condition is Condition.UNREACHABLE:
@@ -145,6 +154,8 @@ class Instances:
         self._unmark(instance.id)
         if self._all.pop(instance.id, None):
             _drop(self._of_app, instance)
+        if instance.app_id not in self._of_app:
+            self._placed.pop(instance.app_id, None)
         self._effects.persist((InstanceRemoved(instance.id),), then)
         gone = msgspec.structs.replace(instance, condition=condition)
         self._effects.publish(events.stamped(events.instance_changed(gone), self._clock.now()))
@@ -167,6 +178,19 @@ class Instances:
                 self._of_task.pop(task.id, None)
                 self._launched.pop(task.id, None)
             _drop(self._waiting, old)
+            self._count_placement(old, -1)
+
+    def _count_placement(self, instance: Instance, change: int) -> None:
+        placed, agent = self._placed.get(instance.app_id), _occupied_agent(instance)
+        if placed is not None and agent:
+            placed[agent] += change
+            if not placed[agent]:
+                del placed[agent]
+
+
+def _occupied_agent(instance: Instance) -> TaskAgent | None:
+    """Inactive instances do not count for constraints."""
+    return None if instance.condition is Condition.UNREACHABLE_INACTIVE else instance.agent
 
 
 def _drop(index: dict[str, dict[str, T]], instance: Instance) -> None:

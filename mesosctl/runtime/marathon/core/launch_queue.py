@@ -31,7 +31,8 @@ from mesosctl.runtime.marathon.core.offer_resources import (
 )
 from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
 from mesosctl.runtime.marathon.core.revives import Revives
-from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError, launch_bytes
+from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
+from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, checked_launch_size
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Instance,
@@ -57,8 +58,10 @@ _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
 of the offers back."""
 _MOST_OFFERS_KEPT = 5
 _SECRET_RETRY_SECONDS = 1.0
-_SECRET_BYTES_PER_OFFER = 2**22
+_LAUNCH_BYTES_PER_OFFER = 2**22 + 2**16
 """The master refuses a call of more than 32 MiB. The rest of the offer comes back at once."""
+_OPERATIONS_PER_OFFER = 200
+"""Within the master's limits for one call."""
 _MOST_AGENTS_KEPT = 1000
 
 
@@ -71,8 +74,15 @@ class _OfferUse:
     """Apps that may still launch an instance on it."""
     operations: list[Offer.Operation]
     launched: list[Instance] = field(default_factory=list)
-    secret_bytes: int = 0
+    launch_bytes: int = 0
     suits_jobs: bool = True
+    is_exclusive: bool = False
+    """Whether it has a launch that must be the only one of its call."""
+
+    @property
+    def is_full(self) -> bool:
+        is_large = self.launch_bytes > _LAUNCH_BYTES_PER_OFFER or len(self.operations) >= _OPERATIONS_PER_OFFER
+        return is_large or self.is_exclusive
 
 
 class Launcher:
@@ -99,6 +109,8 @@ class Launcher:
         """Apps that passed up an offer because a secret was unavailable."""
         self._matcher = Matcher(options, random)
         self.jobs = JobRunner(options, clock, effects, random, self._matcher, secrets, self._want_offers)
+        self.faults = Faults(clock)
+        self._reviews = DefinitionReviews()
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
         self._first = 0
@@ -158,13 +170,19 @@ class Launcher:
         """A task has failed: delay the next launch of the app."""
         self._backoff.failed(app, self._clock.monotonic())
 
-    def forget_delay(self, app_id: str) -> None:
-        """Forget earlier failures of the app."""
+    def forget(self, app_id: str) -> None:
+        """The app was removed."""
         self._backoff.reset(app_id)
+        self._reviews.forget(app_id)
+        self.faults.forget(app_id)
+
+    def set_aside_reason(self, app: RunSpec) -> str | None:
+        return self._reviews.of(app).defect or self.faults.reason(app.id)
 
     def reset_delay(self, app_id: str) -> None:
         """Forget earlier failures of the app, and launch its waiting instances at once."""
         self._backoff.reset(app_id)
+        self.faults.forget(app_id)
         if app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
 
@@ -287,39 +305,52 @@ class Launcher:
 
     def _launch_one(self, use: _OfferUse) -> bool:
         """Launch one instance on an offer. Returns whether there was one that fits."""
-        if len(use.launched) == self._options.max_instances_per_offer or use.secret_bytes > _SECRET_BYTES_PER_OFFER:
+        if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
             use.turns.clear()
-        now = self._clock.now()
         for _ in range(len(use.turns)):
-            app_id, remaining = use.turns.popleft(), use.remaining
-            instance = self._instances.next_waiting(app_id, remaining.reserved)
+            app_id = use.turns.popleft()
+            instance = self._instances.next_waiting(app_id, use.remaining.reserved)
             if instance is None:
                 continue
             app = self._definition(instance)
             if self._backoff.until(app) > self._clock.monotonic():
                 continue
-            if (secrets := self._secret_values(app)) is None:
+            if self._reviews.of(app).defect or self.faults.is_paused(app_id):
                 continue
-            attempt = self._attempts.of(app_id, instance.since)
-            placed = self._instances.agents(app_id) if app.constraints else ()
-            match self._matcher.match(app, remaining, placed, now, instance.reservation):
-                case Match() as found:
-                    attempt.used(remaining.agent.id, now)
-                    use.remaining = remaining._replace(pool=found.left)
-                    if app.resident and not instance.reservation:
-                        instance, found, reserving = self._reserve(instance, app, found)
-                        use.operations += reserving
-                    use.operations.append(self._operation(app, instance, found, secrets))
-                    use.launched.append(self._provision(instance, app, found))
-                    use.secret_bytes += launch_bytes(app, secrets)
-                    use.turns.append(app_id)
+            with self.faults.contained(app_id, "launch it"):
+                if self._launch(use, instance, app):
                     return True
-                case reasons:
-                    if not use.launched:  # otherwise it is not the whole offer any more
-                        attempt.unused(app, remaining, reasons, now)
-                    if reasons == (Reason.CONSTRAINT,) and any(each.operator == "GROUP_BY" for each in app.constraints):
-                        use.turns.append(app_id)  # it may fit once other groups have grown
         return False
+
+    def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
+        """Launch this instance if it fits. An exception leaves the offer as it was."""
+        # The master may refuse a definition that is over the usual limits, and with it the rest of the call.
+        is_oversized = self._reviews.of(app).is_oversized
+        if (is_oversized and use.operations) or (secrets := self._secret_values(app)) is None:
+            return False
+        now, remaining = self._clock.now(), use.remaining
+        attempt = self._attempts.of(app.id, instance.since)
+        placed = self._instances.agents(app.id) if app.constraints else ()
+        match = self._matcher.match(app, remaining, placed, now, instance.reservation)
+        if not isinstance(match, Match):
+            if not use.launched:  # otherwise it is not the whole offer any more
+                attempt.unused(app, remaining, match, now)
+            if match == (Reason.CONSTRAINT,) and any(rule.operator == "GROUP_BY" for rule in app.constraints):
+                use.turns.append(app.id)  # it may fit once other groups have grown
+            return False
+        size = checked_launch_size(app, secrets)
+        reserving: list[Offer.Operation] = []
+        if app.resident and not instance.reservation:
+            instance, match, reserving = self._reserve(instance, app, match)
+        launch = self._operation(app, instance, match, secrets)
+        use.launched.append(self._provision(instance, app, match))
+        attempt.used(remaining.agent.id, now)
+        use.remaining = remaining._replace(pool=match.left)
+        use.operations += [*reserving, launch]
+        use.launch_bytes += size
+        use.is_exclusive = is_oversized
+        use.turns.append(app.id)
+        return True
 
     def _secret_values(self, app: RunSpec) -> SecretValues | None:
         """None if a secret is unavailable. The app then asks for offers again as soon as it is back."""
@@ -338,14 +369,12 @@ class Launcher:
 
     def _launch_job(self, use: _OfferUse) -> bool:
         """Launch one run of a job on what the apps have left of an offer. Returns whether there was one that fits."""
-        launch = (
-            self.jobs.launch(use.remaining) if use.suits_jobs and use.secret_bytes <= _SECRET_BYTES_PER_OFFER else None
-        )
+        launch = self.jobs.launch(use.remaining) if use.suits_jobs and not use.is_full else None
         if launch is None:
             use.suits_jobs = False
             return False
         use.remaining = use.remaining._replace(pool=launch.left)
-        use.secret_bytes += launch.secret_bytes
+        use.launch_bytes += launch.launch_bytes
         use.operations.append(_Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((launch.task,))))
         return True
 

@@ -16,6 +16,7 @@ import msgspec
 from mesosctl.marathon_model import (
     App,
     Group,
+    Pod,
     RunSpec,
     ValidationError,
     apps,
@@ -30,6 +31,8 @@ from mesosctl.marathon_model import (
     versioned,
     with_instances,
 )
+from mesosctl.marathon_model.answers.set_aside import SetAside
+from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
 from mesosctl.marathon_model.validation_limits import tree_excess
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
@@ -82,6 +85,8 @@ _OVERDUE_SECONDS = 30.0
 """Interval of the search for launches that take too long."""
 _AT_ONCE = 100
 """Instances of an app that are added or ended before other work gets its turn."""
+_BATCHES_PER_APP = 20
+"""A large app gets larger batches, because each one is preceded by a look at all of its instances."""
 _replace = msgspec.structs.replace
 
 
@@ -153,7 +158,8 @@ class Marathon:
         for deployment in snapshot.deployments:
             self._deployments.add(deployment)
         for instance in snapshot.instances:
-            self._lifecycle.resume(instance)
+            with self._launcher.faults.contained(instance.app_id, f"resume {instance.id}"):
+                self._lifecycle.resume(instance)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
         self._queue_all()
@@ -251,6 +257,15 @@ class Marathon:
     def diagnoses(self) -> list[Diagnosis]:
         """Those of all apps and pods, sorted by id."""
         return [self.diagnosis(self._specs[app_id]) for app_id in sorted(self._specs)]
+
+    def set_aside(self) -> list[SetAside]:
+        """The apps, pods and jobs that Marathon cannot act on."""
+        items = [
+            SetAside("pod" if isinstance(spec, Pod) else "app", spec.id, reason)
+            for spec in self._specs.values()
+            if (reason := self._launcher.set_aside_reason(spec))
+        ]
+        return [*items, *self.jobs.set_aside()]
 
     def queue(self) -> list[QueueItem]:
         return self._launcher.items()
@@ -416,6 +431,8 @@ class Marathon:
             history += history_changes.cancelled(overridden, message, now, by)
         self._version = version
         self._set_root(target)
+        for app_id in deployment.affected:
+            self._launcher.faults.forget(app_id)
         if deployment.steps:
             self._deployments.add(deployment)
         history += history_changes.begun(deployment, old_specs, self._specs, returned, now, by)
@@ -466,7 +483,7 @@ class Marathon:
 
     def _stopped(self, app_id: str) -> None:
         """The app was removed, and its last instance is gone."""
-        self._launcher.forget_delay(app_id)
+        self._launcher.forget(app_id)
         self._effects.persist((LastFailureChanged(app_id, None),), lambda: None)
         self._publish(events.app_terminated(app_id))
 
@@ -477,6 +494,10 @@ class Marathon:
             self._queue.add(app_id)
 
     def _reconcile_app(self, app_id: str) -> None:
+        with self._launcher.faults.contained(app_id, "start and stop its instances"):
+            self._launch_and_kill(app_id)
+
+    def _launch_and_kill(self, app_id: str) -> None:
         """Launch and kill what the reconciler decides for an app."""
         instances = self._instances.of_app(app_id)
         desired = self._deployments.desired_state(app_id)
@@ -486,30 +507,39 @@ class Marathon:
                 return
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, 0, remove=True)
         result = reconcile(desired, instances, HealthView(self._health.healthy, self._ready, self._health.heard))
-        for instance in result.kill[:_AT_ONCE]:
+        batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
+        launches = min(result.launch, self._room_in_queue(app_id))
+        for instance in result.kill[:batch]:
             if desired.remove:
                 self._lifecycle.stop(instance)
             else:
                 self._lifecycle.suspend(instance)
-        for _ in range(min(result.launch, _AT_ONCE)):
-            self._add_instance(desired.app)
-        if max(len(result.kill), result.launch) > _AT_ONCE:
+        self._add_instances(desired.app, min(launches, batch))
+        if max(len(result.kill), launches) > batch:
             self._queue.add(app_id)
         if result.done:
             self._deployments.done(app_id)
 
-    def _add_instance(self, app: RunSpec) -> None:
-        """Enqueue another instance: a suspended one if there is any, else a new one."""
+    def _room_in_queue(self, app_id: str) -> int:
+        """How many more instances may wait. A stored app that is over the limits gets its others as these launch."""
+        limits, waiting = self._options.limits, self._instances.count_waiting(app_id)
+        room = min(limits.of(INSTANCES) - waiting, limits.of(TOTAL_INSTANCES) - self._instances.count_without_task())
+        return max(0, room, _AT_ONCE - waiting)
+
+    def _add_instances(self, app: RunSpec, count: int) -> None:
+        """Enqueue more instances: suspended ones first, then new ones."""
+        if not count:
+            return
         now = self._clock.now()
         created = max(now, seconds(self._version))  # versions may run ahead of the clock
-        stopped = [each for each in self._instances.of_app(app.id) if each.goal is Goal.STOPPED]
-        if stopped:
-            instance = min(stopped, key=lambda each: each.task is not None)
+        stopped = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.STOPPED]
+        resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
+        for instance in resumed:
             self._lifecycle.run_again(_replace(instance, created=created), app)
-            return
-        instance = Instance(id=f"{safe_id(app.id)}.instance-{self._uuid()}", app=app, since=now, created=created)
-        self._instances.put(instance)
-        self._launcher.enqueue(app)
+        for _ in range(count - len(resumed)):
+            instance_id = f"{safe_id(app.id)}.instance-{self._uuid()}"
+            self._instances.put(Instance(id=instance_id, app=app, since=now, created=created))
+            self._launcher.enqueue(app)
 
     def _definition(self, instance: Instance) -> RunSpec:
         """The definition for a waiting instance: the newest that its app's deployment allows."""

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
-from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 import msgspec
 
 from mesosctl.marathon_model import RunSpec, allows
-from mesosctl.runtime.marathon.core.offer_matching import Reason, RemainingOffer, demands, field_value
+from mesosctl.marathon_model.constraints import is_undecided
+from mesosctl.runtime.marathon.core.offer_matching import (
+    PlacedAgents,
+    Reason,
+    RemainingOffer,
+    demands,
+    field_value,
+    taken_values,
+)
 from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.structs import TaskAgent
 
@@ -47,14 +54,12 @@ class Obstacle(NamedTuple):
     shortages: tuple[Shortage, ...] = ()
 
 
-def obstacle(
-    app: RunSpec, declined: Sequence[DeclinedOffer], placed: Sequence[TaskAgent], roles: Collection[str]
-) -> Obstacle:
+def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
     """What rules out the agents that come closest. `placed`: the agents of the app's other instances."""
     matches = tuple(_matches(app, [each.offer.agent for each in declined], placed))
     candidates = [each for each in declined if Reason.CONSTRAINT not in each.reasons]
     if not candidates:
-        return Obstacle("constraint", _unmet(matches, len(declined)), matches)
+        return Obstacle("constraint", _too_slow(app, declined) or _unmet(matches, len(declined)), matches)
     for reason, cause, message in _EXCLUDED:
         candidates = [each for each in candidates if reason not in each.reasons]
         if not candidates:
@@ -79,12 +84,25 @@ def _amount(shortage: Shortage) -> str:
     return f"{shortage.needed:.10g} {unit.removesuffix('s') if shortage.needed == 1 else unit}"
 
 
-def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: Sequence[TaskAgent]) -> Iterator[ConstraintMatch]:
+def _matches(app: RunSpec, agents: Sequence[TaskAgent], placed: PlacedAgents) -> Iterator[ConstraintMatch]:
     for constraint in app.constraints:
         field = constraint.fieldName
-        taken = Counter(field_value(agent, field) for agent in placed)  # counted once, not for each agent
+        taken = taken_values(constraint, placed)  # counted once, not for each agent
         met = sum(allows(constraint, field_value(agent, field), taken) for agent in agents)
         yield ConstraintMatch(tuple(filter(None, (field, constraint.operator, constraint.value))), met)
+
+
+def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
+    """A message about the first regular expression that has run out of time, if any."""
+    agents = [declined_offer.offer.agent for declined_offer in declined]
+    for constraint in app.constraints:
+        field = constraint.fieldName
+        if slow := next((agent for agent in agents if is_undecided(constraint, field_value(agent, field))), None):
+            return (
+                f"the constraint {field}:{constraint.operator}:{constraint.value} takes too long to match on "
+                f"{slow.host}, which rules that agent out; simplify the regular expression"
+            )
+    return None
 
 
 def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:

@@ -5,6 +5,7 @@ Constraints compare an agent's attributes as text, in Mesos' notation.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from enum import StrEnum
 from math import inf
@@ -24,6 +25,11 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
 from mesosctl.runtime.resources.roles import UNRESERVED
+
+PlacedAgents = Counter[TaskAgent] | Sequence[TaskAgent]
+"""The agents of an app's other instances: counted, or one for each instance."""
+_COMPARING = ("UNIQUE", "CLUSTER", "GROUP_BY", "MAX_PER")
+"""The operators that look at other instances."""
 
 
 class Reason(StrEnum):
@@ -107,14 +113,13 @@ class Matcher:
         self,
         app: RunSpec,
         remaining: RemainingOffer,
-        placed: Sequence[TaskAgent],
+        placed: PlacedAgents,
         now: float,
         reservation: Reservation | None = None,
     ) -> Match | tuple[Reason, ...]:
         """A match, or the reasons why there is none. `remaining` is not changed.
 
-        `placed`: the agents of the app's other instances, one for each. An instance with a `reservation` runs on the
-        resources reserved for it, regardless of constraints.
+        An instance with a `reservation` runs on the resources reserved for it, regardless of constraints.
         """
         if reservation:
             return self._match_reserved(app, remaining, now, reservation)
@@ -245,9 +250,21 @@ def _address(offer: Offer) -> str | None:
     return None if not ip or ip.startswith("127.") or ip in ("::1", "::", "0.0.0.0") else ip
 
 
-def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: Sequence[TaskAgent]) -> bool:
-    """Whether an agent may run one more instance. `placed`: the agents of the app's other instances, one for each."""
-    return all(_fits(constraint, agent, placed) for constraint in constraints)
+def fits(constraints: Iterable[Constraint], agent: TaskAgent, placed: PlacedAgents) -> bool:
+    """Whether an agent may run one more instance."""
+    return all(
+        allows(constraint, field_value(agent, constraint.fieldName), taken_values(constraint, placed))
+        for constraint in constraints
+    )
+
+
+def taken_values(constraint: Constraint, placed: PlacedAgents) -> Counter[str | None]:
+    """How many instances have each value of the constraint's field, if its operator asks."""
+    taken: Counter[str | None] = Counter()
+    if constraint.operator in _COMPARING:
+        for agent, instances in Counter(placed).items():
+            taken[field_value(agent, constraint.fieldName)] += instances
+    return taken
 
 
 def field_value(agent: TaskAgent, field: str) -> str | None:
@@ -260,11 +277,6 @@ def field_value(agent: TaskAgent, field: str) -> str | None:
         case "@zone":
             return agent.zone
     return next((_text(attribute) for attribute in agent.attributes if attribute.name == field), None)
-
-
-def _fits(constraint: Constraint, agent: TaskAgent, placed: Sequence[TaskAgent]) -> bool:
-    field = constraint.fieldName
-    return allows(constraint, field_value(agent, field), (field_value(other, field) for other in placed))
 
 
 def _text(attribute: Attribute) -> str:

@@ -16,8 +16,9 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, ValidationError
-from mesosctl.marathon_model.field_table import TOTAL_JOBS
+from mesosctl.marathon_model import App, ValidationError, Violation
+from mesosctl.marathon_model.answers.set_aside import SetAside
+from mesosctl.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec, job_app
 from mesosctl.marathon_model.validation_limits import excess, room_for_one_more
 from mesosctl.runtime.clock import Clock, Timer
@@ -26,8 +27,10 @@ from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, obstacle
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
-from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError, launch_bytes
+from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
+from mesosctl.runtime.marathon.core.set_aside import Faults, checked_launch_size
 from mesosctl.runtime.marathon.core.task_info import kill_policy, task_info
+from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.jobs import runs, timetable
 from mesosctl.runtime.marathon.jobs.structs import (
     JobChange,
@@ -60,7 +63,7 @@ class JobLaunch(NamedTuple):
     task: TaskInfo
     left: ResourcePool
     """The rest of the offer."""
-    secret_bytes: int
+    launch_bytes: int
 
 
 @dataclass
@@ -105,8 +108,10 @@ class JobRunner:
         self._secrets = secrets
         self._want_offers = want_offers
         self._entries: dict[str, _JobEntry] = {}
-        self._waiting: dict[tuple[str, str], None] = {}
-        """The runs that want an offer now, by the ids of job and run, the longest waiting first."""
+        self._waiting: TurnQueue[str] = TurnQueue()
+        """The ids of the runs that want an offer now. Jobs take turns."""
+        self._active_runs = 0
+        self._faults = Faults(clock)
         self._timer: Timer | None = None
         self._connected = False
 
@@ -116,9 +121,11 @@ class JobRunner:
             state = stored.states.get(id, JobState(planned_until=now))
             entry = self._entries[id] = _JobEntry(job, job_app(job), state, self._clock.monotonic())
             entry.watches = {run.id: self._watch(max(0.0, now - run.created_at)) for run in state.active}
-            if not stored.current:
-                self._forget_plans(entry)
-            self._plan(entry)
+            self._active_runs += len(state.active)
+            with self._faults.contained(id, "read its schedule"):
+                if not stored.current:
+                    self._forget_plans(entry)
+                self._plan(entry)
         if self._entries:
             self._effects.persist((JobsCurrent(),), self._keep_ticking)
 
@@ -143,9 +150,14 @@ class JobRunner:
         at = self._entries[id].upcoming
         return None if at == math.inf else at
 
+    def set_aside(self) -> list[SetAside]:
+        return [SetAside("job", id, self._faults.reason(id) or "") for id in self._faults.ids()]
+
     def obstacle(self, id: str) -> str:
         """Why the job's waiting runs have no task."""
         entry = self._entries[id]
+        if reason := self._faults.reason(id):
+            return reason
         if not self._connected:
             return "Marathon is not connected to a master"
         if violation := next(self._secrets.violations(entry.app), None):
@@ -175,16 +187,19 @@ class JobRunner:
         if old is None or job.schedule != old.job.schedule:
             entry.state = replace(entry.state, planned_until=now)
         entry.job, entry.app, entry.declined = job, app, {}
+        self._faults.forget(job.id)
         self._plan(entry)
         self._effects.persist((JobsCurrent(), JobStateChanged(job.id, entry.state), change), self._keep_ticking)
-        if any(job_id == job.id for job_id, _ in self._waiting):
+        if self._waiting.work_of(job.id):
             self._want_offers()
 
     def remove(self, id: str) -> None:
         """Remove a job with its history, and kill its tasks."""
         entry = self._entries.pop(id)
+        self._faults.forget(id)
+        self._active_runs -= len(entry.state.active)
         for run in entry.state.active:
-            self._waiting.pop((id, run.id), None)
+            self._waiting.discard(_run_key(entry, run))
 
         def kill() -> None:
             for task in filter(None, (run.task for run in entry.state.active)):
@@ -194,7 +209,7 @@ class JobRunner:
         self._effects.persist(changes, kill)
 
     def run(self, id: str, suffix: str = "") -> Run:
-        """Start a run now, whatever the schedule's concurrency policy. Raises TooManyRunsError.
+        """Start a run now, whatever the schedule's concurrency policy. Raises TooManyRunsError and ValidationError.
 
         `suffix` ends the run's id. If a run already has it, this is a repeated request, and that run is returned.
         """
@@ -204,6 +219,8 @@ class JobRunner:
                 return run
         if len(entry.state.active) >= MOST_ACTIVE_RUNS:
             raise TooManyRunsError
+        if violations := self._beyond_total_runs(entry.state):
+            raise ValidationError(*violations)
         return self._add_run(entry, entry.state, suffix=suffix)
 
     def stop(self, id: str, run: Run, reason: str) -> None:
@@ -244,24 +261,34 @@ class JobRunner:
 
     def launch(self, remaining: RemainingOffer) -> JobLaunch | None:
         """The task of a waiting run that fits this offer. It may be launched once the store has caught up."""
-        unfit = set()
-        for job_id, run_id in list(self._waiting):
-            entry = self._entries[job_id]
-            run = next(run for run in entry.state.active if run.id == run_id)
-            if job_id in unfit or self._end_if_late(entry, run):
+        for job_id in self._waiting.owners():
+            if self._faults.is_paused(job_id):
                 continue
-            match = self._matcher.match(entry.app, remaining, (), self._clock.now())
-            if not isinstance(match, Match):
-                entry.declined[remaining.agent.id] = DeclinedOffer(remaining, match)
-                unfit.add(job_id)
-                continue
-            try:
-                secrets = self._secrets.resolve(entry.app)
-            except UnavailableSecretError:
-                del self._waiting[job_id, run_id]  # until the secret is back
-                continue
-            return JobLaunch(self._provision(entry, run, match, secrets), match.left, launch_bytes(entry.app, secrets))
+            with self._faults.contained(job_id, "launch it"):
+                if launch := self._launch_run(self._entries[job_id], remaining):
+                    self._waiting.end_turn(job_id)
+                    return launch
         return None
+
+    def _launch_run(self, entry: _JobEntry, remaining: RemainingOffer) -> JobLaunch | None:
+        """The task of the job's longest waiting run, if it fits."""
+        active = {run.id: run for run in entry.state.active}
+        waiting = (active[run_id] for run_id in self._waiting.work_of(entry.job.id))
+        run = next((run for run in waiting if not self._end_if_late(entry, run)), None)
+        if run is None:
+            return None
+        match = self._matcher.match(entry.app, remaining, (), self._clock.now())
+        if not isinstance(match, Match):
+            entry.declined[remaining.agent.id] = DeclinedOffer(remaining, match)
+            return None
+        try:
+            secrets = self._secrets.resolve(entry.app)
+        except UnavailableSecretError:
+            for blocked in entry.state.active:
+                self._waiting.discard(_run_key(entry, blocked))  # until the secret is back
+            return None
+        size = checked_launch_size(entry.app, secrets)
+        return JobLaunch(self._provision(entry, run, match, secrets), match.left, size)
 
     def status(self, status: TaskStatus) -> bool:
         """Apply a status update, and acknowledge it once it is stored. Returns False if it is not about a job."""
@@ -300,10 +327,11 @@ class JobRunner:
     def _tick(self) -> None:
         self._timer = None
         self._keep_ticking()
-        for entry, run in self._active():
-            self._check(entry, run)
         for id, entry in list(self._entries.items()):
-            self._start_due(entry)
+            with self._faults.contained(id, "follow its schedule and its runs"):
+                for run in entry.state.active:
+                    self._check(entry, run)
+                self._start_due(entry)
             is_one_off = entry.job.labels.get(ONE_OFF) == "true" and not entry.job.schedules
             if is_one_off and not entry.state.active and self._clock.monotonic() - entry.idle_since > ONE_OFF_SECONDS:
                 self.remove(id)
@@ -321,6 +349,8 @@ class JobRunner:
             self._save(entry, state)
         elif len(state.active) >= MOST_ACTIVE_RUNS:
             self._save(entry, timetable.with_missed(state, planned, f"{MOST_ACTIVE_RUNS} runs were still active"))
+        elif violations := self._beyond_total_runs(state):
+            self._save(entry, timetable.with_missed(state, planned, violations[0].message))
         else:
             self._add_run(entry, state, planned, schedule.startingDeadlineSeconds - (now - planned))
         self._plan(entry)
@@ -333,6 +363,10 @@ class JobRunner:
                 self._fail(entry, run, "it was waiting when the restored backup was made, and may have run since")
 
     # Runs.
+
+    def _beyond_total_runs(self, state: JobState) -> list[Violation]:
+        """A job without an active run may always start one, so that others cannot use up its share."""
+        return room_for_one_more(TOTAL_JOB_RUNS, self._active_runs, self._options.limits) if state.active else []
 
     def _add_run(
         self,
@@ -352,11 +386,11 @@ class JobRunner:
 
     def _provision(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
         task = RunTask(runs.task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
+        variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
+        info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
         watch, now = entry.watches[run.id], self._clock.monotonic()
         entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now), {}
         self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-runs.KEPT_TASKS :]))
-        variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
-        info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)  # not to be found under an app's name
 
     def _check(self, entry: _JobEntry, run: Run) -> None:
@@ -378,10 +412,10 @@ class JobRunner:
             self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
 
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
-        key = entry.job.id, run.id
+        key = _run_key(entry, run)
         is_due = key not in self._waiting and self._age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
-            self._waiting[key] = None
+            self._waiting.put(entry.job.id, key, run.id)
             self._want_offers()
 
     def _end_if_late(self, entry: _JobEntry, run: Run) -> bool:
@@ -389,7 +423,7 @@ class JobRunner:
         age, limit = self._age(entry.watches[run.id]), entry.job.run.maxLaunchDelay
         if run.planned_at is not None and run.start_within is not None and not run.tasks and age > run.start_within:
             reason = f"not started within startingDeadlineSeconds: {self.obstacle(entry.job.id)}"
-            self._waiting.pop((entry.job.id, run.id), None)
+            self._waiting.discard(_run_key(entry, run))
             self._save(entry, timetable.with_missed(runs.without_run(entry.state, run), run.planned_at, reason))
         elif age > run.launch_after + limit:
             self._fail(entry, run, f"not launched within {limit} s (maxLaunchDelay): {self.obstacle(entry.job.id)}")
@@ -413,11 +447,12 @@ class JobRunner:
         self._save_run(entry, replace(run, message=message, exit_code=None, finished_at=self._clock.now()))
 
     def _save_run(self, entry: _JobEntry, run: Run, then: Callable[[], None] = lambda: None) -> None:
-        self._waiting.pop((entry.job.id, run.id), None)
+        self._waiting.discard(_run_key(entry, run))
         self._save(entry, runs.with_run(entry.state, run), then)
 
     def _save(self, entry: _JobEntry, state: JobState, then: Callable[[], None] = lambda: None) -> None:
         changes = () if state == entry.state else (JobStateChanged(entry.job.id, state),)
+        self._active_runs += len(state.active) - len(entry.state.active)
         entry.state, entry.idle_since = state, self._clock.monotonic()
         entry.watches = {run.id: entry.watches[run.id] for run in state.active}
         if not state.active:
@@ -433,3 +468,7 @@ class JobRunner:
 
     def _age(self, watch: _RunWatch) -> float:
         return self._clock.monotonic() - watch.created
+
+
+def _run_key(entry: _JobEntry, run: Run) -> str:
+    return f"{entry.job.id}/{run.id}"

@@ -1,0 +1,100 @@
+"""Queues and pools that apps or jobs share, so that one with much or hanging work cannot hold up the others."""
+
+from __future__ import annotations
+
+from collections import Counter, OrderedDict, deque
+from typing import Generic, TypeVar
+
+Work = TypeVar("Work")
+
+_RESERVED_FRACTION = 4
+"""A quarter of the slots is kept for apps that hold none."""
+
+
+class TurnQueue(Generic[Work]):
+    """Waiting work by key. Its owners take turns, and each one's work keeps its order."""
+
+    def __init__(self) -> None:
+        self._of_owner: OrderedDict[str, OrderedDict[str, Work]] = OrderedDict()
+        self._owners: dict[str, str] = {}
+
+    def __bool__(self) -> bool:
+        return bool(self._owners)
+
+    def __contains__(self, key: str) -> bool:
+        return key in self._owners
+
+    def put(self, owner: str, key: str, work: Work) -> None:
+        self._of_owner.setdefault(owner, OrderedDict())[key] = work
+        self._owners[key] = owner
+
+    def discard(self, key: str) -> None:
+        if (owner := self._owners.pop(key, None)) is not None:
+            del self._of_owner[owner][key]
+            if not self._of_owner[owner]:
+                del self._of_owner[owner]
+
+    def owners(self) -> list[str]:
+        """The one whose turn it is comes first."""
+        return list(self._of_owner)
+
+    def work_of(self, owner: str) -> list[Work]:
+        return list(self._of_owner.get(owner, {}).values())
+
+    def end_turn(self, owner: str) -> None:
+        if owner in self._of_owner:
+            self._of_owner.move_to_end(owner)
+
+    def take(self) -> tuple[str, Work]:
+        """Remove the next work, and return it with its key. The queue must not be empty."""
+        owner, waiting = next(iter(self._of_owner.items()))
+        key, work = next(iter(waiting.items()))
+        self.discard(key)
+        self.end_turn(owner)
+        return key, work
+
+
+class FairShare(Generic[Work]):
+    """The app that holds the fewest slots goes next, and none holds more of the unreserved ones than it leaves free."""
+
+    def __init__(self, slots: int) -> None:
+        self._free = slots
+        self._reserved = slots // _RESERVED_FRACTION
+        self._held: Counter[str] = Counter()
+        self._waiting: dict[str, deque[Work]] = {}
+        self._without_slot: OrderedDict[str, None] = OrderedDict()
+        """The apps that wait and hold no slot, the longest waiting first."""
+
+    def add(self, app_id: str, work: Work) -> None:
+        self._waiting.setdefault(app_id, deque()).append(work)
+        if app_id not in self._held:
+            self._without_slot[app_id] = None
+
+    def take(self) -> Work | None:
+        """The next work that may begin. It holds a slot until `release`."""
+        app_id = self._next_app()
+        if app_id is None:
+            return None
+        self._free -= 1
+        self._held[app_id] += 1
+        self._without_slot.pop(app_id, None)
+        work = self._waiting[app_id].popleft()
+        if not self._waiting[app_id]:
+            del self._waiting[app_id]
+        return work
+
+    def release(self, app_id: str) -> None:
+        self._free += 1
+        self._held[app_id] -= 1
+        if not self._held[app_id]:
+            del self._held[app_id]
+            if app_id in self._waiting:
+                self._without_slot[app_id] = None
+
+    def _next_app(self) -> str | None:
+        if not self._free or not self._waiting:
+            return None
+        if self._without_slot:
+            return next(iter(self._without_slot))
+        app_id = min(self._waiting, key=self._held.__getitem__)  # each holds a slot, so they are few
+        return app_id if self._held[app_id] < self._free - self._reserved else None
