@@ -227,7 +227,7 @@ class Deployments:
             case "RestartApplication" if after:
                 return DesiredState(after, after.instances, replace=True, since=run.since, kills=kills)
             case None if before:
-                return DesiredState(before, before.instances, keep=True)
+                return _before_its_turn(before, after)
             case "StopApplication" if before:
                 return DesiredState(before, 0, remove=True)
         return DesiredState(_either(before, after), 0, keep=True)
@@ -269,6 +269,17 @@ class Deployments:
 
     def _publish(self, event: events.Event) -> None:
         self._effects.publish(events.stamped(event, self._clock.now()))
+
+
+def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
+    """An app keeps its instances, but gets none that the deployment would only take away again.
+
+    This matters in a rollback: `before` is then the failed release, which may never have reached this app.
+    """
+    if after is None:
+        return DesiredState(before, 0, keep=True)
+    is_returning = config_version(after) < config_version(before)
+    return DesiredState(after if is_returning else before, min(before.instances, after.instances), keep=True)
 
 
 def _either(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
