@@ -39,6 +39,7 @@ _LONGEST_ID = 198
 directories, whose names may have 255."""
 _EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
 SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
+NO_COMMAND = Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
 _MINIMA = {
     "cpus": 0.001,
     "mem": 0,
@@ -110,7 +111,7 @@ def _command(app: App) -> Iterator[Violation]:
     if app.cmd == "":
         yield Violation("/cmd", "must not be an empty string")
     if (app.cmd and app.args) or not (app.cmd or app.args or image):
-        yield Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
+        yield NO_COMMAND
     if not _EXECUTOR.fullmatch(app.executor):
         yield Violation("/executor", "must be empty, //cmd or a path")
 
