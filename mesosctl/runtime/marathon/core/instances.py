@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
@@ -37,6 +38,8 @@ class Instances:
         """Ids of instances without a task, by the id of their next one."""
         self._placed: dict[str, Counter[TaskAgent]] = {}
         """For apps whose constraints were checked: how many instances each agent has."""
+        self._changed_at: dict[str, float] = {}
+        """When an instance last changed or went, on the monotonic clock, by app."""
 
     def load(self, instances: Iterable[Instance]) -> None:
         """Add instances from the store."""
@@ -63,6 +66,10 @@ class Instances:
     def age(self, task: InstanceTask) -> float:
         """Seconds since the task was launched, unaffected by changes of the system's time."""
         return self._clock.monotonic() - self._launched_at(task)
+
+    def seconds_unchanged(self, app_id: str) -> float:
+        """For how long none of an app's instances has changed; infinite if it has none."""
+        return self._clock.monotonic() - self._changed_at.get(app_id, -math.inf)
 
     def tasks(self, least_age: float = 0.0) -> list[tuple[str, str | None]]:
         """Tasks that have not ended, each with its agent's id. Tasks younger than `least_age` are left out while the
@@ -133,6 +140,7 @@ class Instances:
         launched = {task.id: self._launched_at(task) for task in instance.tasks}
         self._unmark(instance.id)
         self._launched |= launched
+        self._changed_at[instance.app_id] = self._clock.monotonic()
         self._all[instance.id] = instance
         self._of_app.setdefault(instance.app_id, {})[instance.id] = instance
         self._count_placement(instance, 1)
@@ -154,8 +162,10 @@ class Instances:
         self._unmark(instance.id)
         if self._all.pop(instance.id, None):
             _drop(self._of_app, instance)
-        if instance.app_id not in self._of_app:
-            self._placed.pop(instance.app_id, None)
+            self._changed_at[instance.app_id] = self._clock.monotonic()
+            if instance.app_id not in self._of_app:
+                del self._changed_at[instance.app_id]
+                self._placed.pop(instance.app_id, None)
         self._effects.persist((InstanceRemoved(instance.id),), then)
         gone = msgspec.structs.replace(instance, condition=condition)
         self._effects.publish(events.stamped(events.instance_changed(gone), self._clock.now()))

@@ -169,6 +169,8 @@ class CrashSeries(msgspec.Struct, frozen=True):
     lasted: float
     """Seconds from the launch to the crash."""
     configuration: str
+    exceeded_mem: float | None = None
+    """The `mem` of a task that was killed for using more."""
 
 
 class Instance(msgspec.Struct, frozen=True):
