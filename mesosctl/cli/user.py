@@ -143,7 +143,7 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
     click.echo(f'export MESOSCTL_CA_FILE="$PWD/{file}"')
     click.echo(f"export MESOSCTL_USER={name} MESOSCTL_PASSWORD={password or '…'}")
     if marathons:
-        click.echo(f"export MESOSCTL_MARATHON={marathons[0]}")
+        click.echo(f"export MESOSCTL_MARATHON={','.join(marathons)}")
         click.echo("mesosctl app list")
     click.echo(f"\nThe same login opens the pages: {' and '.join(marathons[:1] + masters[:1])}")
 

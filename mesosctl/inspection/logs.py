@@ -46,7 +46,7 @@ def service_named(name: str) -> Component:
         if {name, name.removesuffix("s")} & {component.service, component.role}:
             return component
     known = ", ".join(component.service for component in COMPONENTS)
-    raise UsageError(f"there is no service {name}", fix=f"known: {known}")
+    raise UsageError(f"there is no service {name}", fix=f"known: {known}. For an app, run: mesosctl app logs {name}")
 
 
 def moment(text: str, now: float) -> float:
