@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.engine.service_log import message_of, reason
@@ -12,6 +13,8 @@ from mesosctl.transport import TransportError
 KEEPS_EXITING = "keeps-ending"
 LOCK_LOST = "lock-lost"
 NO_SPACE = "no-space"
+_FIXED_BY_INSTALLING = (KEEPS_EXITING, "not-installed")
+"""The causes whose fix in SIGNS names a `{command}`."""
 
 SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
@@ -27,7 +30,7 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
         KEEPS_EXITING,
         (),
-        "fix what its log reports; if a flag is wrong, correct it in the inventory and run `mesosctl bootstrap` again",
+        "fix what its log reports; if a flag is wrong, correct it in the inventory and run `mesosctl {command}` again",
     ),
     (
         "no-master",
@@ -38,7 +41,7 @@ SIGNS: tuple[tuple[str, tuple[str, ...], str], ...] = (
     (
         "not-installed",
         (),
-        "it has not been installed yet: run `mesosctl bootstrap` first",
+        "it has not been installed yet: run `mesosctl {command}` first",
     ),
     (
         "unknown-format",
@@ -111,8 +114,14 @@ def _cause(message: str, named: str = "") -> tuple[str, str] | None:
     """The id of the cause and its fix: the cause that was named, or one that a message matches. None without either."""
     for cause, signs, fix in SIGNS:
         if cause == named or any(sign.lower() in message.lower() for sign in signs):
-            return cause, fix
+            return cause, fix.format(command="bootstrap")
     return None
+
+
+def advised_for(command: str, failure: HostFailure) -> HostFailure:
+    """The failure with the fix for a command that installs and configures hosts in place of `bootstrap`."""
+    fixes = {cause: fix for cause, _, fix in SIGNS if cause in _FIXED_BY_INSTALLING}
+    return replace(failure, fix=fixes[failure.cause].format(command=command)) if failure.cause in fixes else failure
 
 
 def why_exiting(host: str, service: str, faults: Sequence[str]) -> TransportError:
