@@ -1,22 +1,23 @@
-"""A client of the jobs in the bundled Marathon, and their definitions in files."""
+"""A client of the jobs in the bundled Marathon."""
 
 from __future__ import annotations
 
 import random
 import string
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-from mesosctl.clients.errors import MarathonError, NotFound
-from mesosctl.clients.marathon import MarathonClient
-from mesosctl.errors import UsageError
+import msgspec
 
-Json = dict[str, Any]
+from mesosctl.clients.errors import MarathonError, NotFound
+from mesosctl.clients.marathon import Json, MarathonClient
+from mesosctl.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
+
+Answer = TypeVar("Answer")
 
 _JOBS = "/v1/jobs"
-_SHOWN_ONLY = ("activeRuns", "history", "historySummary")
+_WITH_SCHEDULES = "/v0/scheduled-jobs"
 
 
 class ActiveRun(NamedTuple):
@@ -37,119 +38,75 @@ class JobClient:
     def __init__(self, marathon: MarathonClient) -> None:
         self.marathon = marathon
 
-    def jobs(self, *embed: str) -> list[Json]:
+    def jobs(self, *embed: str) -> list[JobStatus]:
         try:
-            jobs = self.marathon.request("GET", _JOBS, query={"embed": list(embed)})
+            answer = self.marathon.request("GET", _JOBS, query={"embed": list(embed)})
         except NotFound:
             raise NoJobsError(
                 "this Marathon has no jobs: it is Apache's, or from an earlier release of mesosctl",
                 where=self.marathon.url,
                 fix="jobs need the Marathon of this release; see `mesosctl upgrade`",
             ) from None
-        return [_completed(each, embed) for each in jobs if isinstance(each, dict)] if isinstance(jobs, list) else []
+        return self._decoded(answer, list[JobStatus])
 
-    def job(self, id: str, *embed: str) -> Json:
+    def job(self, id: str, *embed: str) -> JobStatus:
         """Raises NotFound."""
-        return _completed(self._ask("GET", _path(id), embed=list(embed)), embed)
+        return self._decoded(self._ask_about(id, "GET", _path(id), embed=list(embed)), JobStatus)
 
-    def definition(self, id: str) -> Json | None:
-        """A job with its schedules, without what Marathon adds when it shows them."""
-        try:
-            job = self.job(id, "schedules")
-        except NotFound:
-            return None
-        for schedule in job["schedules"]:
-            del schedule["nextRunAt"]
-        return job
+    def completed(self, job: Json, *, exists: bool) -> JobStatus:
+        """The job as `put` would store it, with its defaults. Nothing is stored. Raises InvalidDefinition."""
+        return self._put(job, exists=exists, dry_run=True)
 
-    def put(self, job: Json, *, exists: bool, dry_run: bool = False) -> Json:
-        """Store a job with exactly its `schedules`. A dry run validates it, and returns it with its defaults."""
-        method, rest = ("PUT", f"/{quote(job['id'], safe='')}") if exists else ("POST", "")
-        return self._ask(method, f"/v0/scheduled-jobs{rest}", job, dryRun=str(dry_run).lower())
+    def put(self, job: Json, *, exists: bool) -> JobStatus:
+        """Store a job with exactly its `schedules`. Raises InvalidDefinition."""
+        return self._put(job, exists=exists, dry_run=False)
 
     def destroy(self, id: str, *, stop_runs: bool) -> None:
         """Raises Exists if it has active runs, unless these are to be stopped."""
-        self._ask("DELETE", _path(id), stopCurrentJobRuns=str(stop_runs).lower())
+        self._ask_about(id, "DELETE", _path(id), stopCurrentJobRuns=str(stop_runs).lower())
 
-    def start(self, id: str) -> Json:
+    def start(self, id: str) -> RunStatus:
         """The request may be repeated at another Marathon while the leader changes, and still starts one run."""
         suffix = "".join(random.choices(string.ascii_letters + string.digits, k=5))
-        return self._ask("POST", _path(id, "runs"), idSuffix=suffix)
+        return self._decoded(self._ask_about(id, "POST", _path(id, "runs"), idSuffix=suffix), RunStatus)
 
-    def run(self, id: str, run_id: str) -> Json:
+    def run(self, id: str, run_id: str) -> RunStatus:
         """An active run, or one of the history."""
-        return self._ask("GET", _path(id, "runs", run_id), embed="history")
+        return self._decoded(self._ask_about(id, "GET", _path(id, "runs", run_id), embed="history"), RunStatus)
 
     def stop(self, id: str, run_id: str) -> None:
-        self._ask("POST", _path(id, "runs", run_id, "actions", "stop"))
+        self._ask_about(id, "POST", _path(id, "runs", run_id, "actions", "stop"))
 
     def log(self, id: str, task: str, file: str, **position: int) -> Json:
         return self.marathon.log(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
         """The first group of the caller, if it is a `deploy` login."""
-        login = self._ask("GET", "/v2/login").get("login") or {}
+        login = self._ask_about(None, "GET", "/v2/login").get("login") or {}
         return str(login["groups"][0]) if login.get("kind") == "deploy" else None
 
-    def _ask(self, method: str, path: str, body: object = None, **query: object) -> Json:
+    def _put(self, job: Json, *, exists: bool, dry_run: bool) -> JobStatus:
+        if exists:
+            id, method, path = job["id"], "PUT", f"{_WITH_SCHEDULES}/{quote(job['id'], safe='')}"
+        else:
+            id, method, path = None, "POST", _WITH_SCHEDULES
+        return self._decoded(self._ask_about(id, method, path, job, dryRun=str(dry_run).lower()), JobStatus)
+
+    def _ask_about(self, id: str | None, method: str, path: str, body: object = None, **query: object) -> Any:
+        """A 404 may mean a Marathon without jobs, an unknown job, or an unknown run. The list of jobs tells which."""
         try:
-            answer: Json = self.marathon.request(method, path, body, query)
-        except NotFound as error:
-            if not error.what.startswith("Job "):
-                self.jobs()  # tells a Marathon without jobs
-            elif error.what.endswith("does not exist"):
-                raise NotFound(error.what, where=error.where, fix="see: mesosctl job list") from None
-            raise
-        return answer
+            return self.marathon.request(method, path, body, query)
+        except NotFound:
+            known = [job.id for job in self.jobs()]
+            if id is None or id in known:
+                raise
+            raise NotFound(f"Job '{id}' does not exist", where=self.marathon.url, fix=_advice(id, known)) from None
 
-
-def job_id(text: str) -> str:
-    """An id as a user may type it: `/shop/dump` is `shop.dump`."""
-    return text.strip("/").replace("/", ".")
-
-
-def read_jobs(files: Sequence[str]) -> list[Json]:
-    """The jobs in files or folders of JSON or YAML, or in the output of `job list`. Raises UsageError."""
-    from mesosctl.definitions.files import files_in, read
-
-    jobs: dict[str, Json] = {}
-    for definition in (each for file in files_in(files) for each in read(file)):
-        listed = definition.body.get("jobs")
-        for body in listed if isinstance(listed, list) else [definition.body]:
-            if not isinstance(body, dict) or not isinstance(body.get("id"), str) or "run" not in body:
-                fix = "see docs/jobs.md; for apps, use `mesosctl app apply`"
-                raise UsageError("is not a job: it needs `id` and `run`", where=definition.source, fix=fix)
-            id = job_id(body["id"])
-            if id in jobs:
-                raise UsageError(f"defines the job {id} a second time", where=definition.source)
-            jobs[id] = {name: value for name, value in body.items() if name not in _SHOWN_ONLY} | {"id": id}
-    return list(jobs.values())
-
-
-def one_off(cmd: str | None, image: str | None, cpus: float, mem: float, group: str | None) -> Json:
-    """A job for one run. `group` is that of a `deploy` login, whose containers may not use the host's network."""
-    import secrets
-
-    from mesosctl.marathon_model.job import ONE_OFF
-
-    run: Json = {"cpus": cpus, "mem": mem, "disk": 0, **({"cmd": cmd} if cmd else {})}
-    if image:
-        run |= {"docker": {"image": image}, "networks": [{"mode": "container/bridge"}] if group else []}
-    return {"id": job_id(f"{group or ''}/run-{secrets.token_hex(4)}"), "labels": {ONE_OFF: "true"}, "run": run}
-
-
-def runs_of(job: Json) -> list[Json]:
-    """The active, finished and missed runs of a job with `activeRuns` and `history`, the oldest first."""
-    history = job["history"]
-    runs = [
-        *({**run, "finishedAt": None, "tasks": [task["id"] for task in run["tasks"]]} for run in job["activeRuns"]),
-        *({**run, "status": "SUCCESS"} for run in history["successfulFinishedRuns"]),
-        *({**run, "status": "FAILED"} for run in history["failedFinishedRuns"]),
-        *({**run, "status": "MISSED", "createdAt": run["plannedAt"], "tasks": []} for run in history["missedRuns"]),
-    ]
-    fields = ("id", "status", "createdAt", "plannedAt", "finishedAt", "exitCode", "message", "tasks")
-    shown = ({name: run.get(name) for name in fields} | {"count": run.get("count", 1)} for run in runs)
-    return sorted(shown, key=lambda run: str(run["createdAt"]))
+    def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
+        try:
+            return msgspec.convert(answer, kind)
+        except msgspec.ValidationError as error:
+            raise MarathonError(f"gave an unexpected answer: {error}", where=self.marathon.url) from None
 
 
 def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
@@ -159,14 +116,16 @@ def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:
     except NoJobsError:
         return {}
     runs: dict[str, tuple[ActiveRun, ...]] = defaultdict(tuple)
-    for run in (run for job in jobs for run in job["activeRuns"] if run["status"] != "INITIAL"):
-        runs[run["tasks"][-1]["host"]] += (ActiveRun(run["jobId"], run["id"]),)
+    for run in (run for job in jobs for run in job.active_runs if run.status != RunState.INITIAL):
+        runs[run.tasks[-1].host] += (ActiveRun(run.job_id, run.id),)
     return dict(runs)
 
 
-def _completed(job: Json, embed: Iterable[str]) -> Json:
-    """The API leaves out `activeRuns` if there are none."""
-    return {**job, "activeRuns": job.get("activeRuns", [])} if "activeRuns" in embed else job
+def _advice(id: str, known: list[str]) -> str:
+    import difflib
+
+    similar = [job for job in known if job.endswith(f".{id}")] or difflib.get_close_matches(id, known, n=1)
+    return f"did you mean {' or '.join(similar)}?" if similar else "see: mesosctl job list"
 
 
 def _path(*parts: str) -> str:

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any
 
 from mesosctl.clients.errors import MarathonError, Unavailable
 from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.logs import STREAMS
+from mesosctl.marathon_model.answers.jobs import RunState, RunStatus
 from mesosctl.transport import TransportError
 
-Json = dict[str, Any]
 Write = Callable[[str, str], None]
 """Gets the name of a stream, and a piece of it."""
 
@@ -39,7 +38,7 @@ class RunOutput:
         self._done: set[str] = set()
         self._told = ""
 
-    def follow(self, run_id: str) -> Json:
+    def follow(self, run_id: str) -> RunStatus:
         """Return the run once it has ended. Output that cannot be read is reported, and changes nothing else."""
         began = answered = time.monotonic()
         while True:
@@ -52,10 +51,10 @@ class RunOutput:
                     what = f"lost contact with Marathon, so the result of run {run_id} is unknown: {error.what}"
                     raise MesosctlError(what, fix=f"see `mesosctl job history {self._id}`") from None
             else:
-                if run["completedAt"]:
+                if run.completed_at:
                     return run
-                if run["message"] and (run["tasks"] or answered - began > _QUIET_SECONDS):
-                    self._tell_once(run["message"])
+                if run.message and (run.tasks or answered - began > _QUIET_SECONDS):
+                    self._tell_once(run.message)
             time.sleep(EVERY)
 
     def copy(self, task: str) -> None:
@@ -75,18 +74,18 @@ class RunOutput:
                 if not part["data"] or part["nextOffset"] >= part["size"]:
                     break
 
-    def _copy_tasks(self, run: Json) -> None:
-        for task in run["tasks"]:
-            if task["id"] in self._done:
+    def _copy_tasks(self, run: RunStatus) -> None:
+        for task in run.tasks:
+            if task.id in self._done:
                 continue
-            has_ended = task is not run["tasks"][-1] or run["status"] not in ("STARTING", "ACTIVE")
+            has_ended = task is not run.tasks[-1] or run.status not in (RunState.STARTING, RunState.ACTIVE)
             try:
-                self.copy(task["id"])
+                self.copy(task.id)
             except MarathonError as error:
                 if has_ended:
                     self._tell_once(f"the output cannot be read: {error.what}")
             if has_ended:
-                self._done.add(task["id"])
+                self._done.add(task.id)
 
     def _tell_once(self, text: str) -> None:
         if text != self._told:

@@ -3,9 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from typing import Any
+
+from msgspec.structs import asdict
 
 from mesosctl.marathon_model import version_text
+from mesosctl.marathon_model.answers.jobs import (
+    FinishedRun,
+    JobStatus,
+    MissedTimes,
+    RunCounts,
+    RunHistory,
+    RunState,
+    RunStatus,
+    RunTaskStatus,
+    ScheduleStatus,
+)
 from mesosctl.marathon_model.job import JobSpec, job_json
 from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.structs import TaskPlace
@@ -13,57 +25,59 @@ from mesosctl.runtime.marathon.jobs.runner import JobRunner
 from mesosctl.runtime.marathon.jobs.runs import is_unreachable
 from mesosctl.runtime.marathon.jobs.structs import JobState, Run
 
-Json = dict[str, Any]
-
 _METRIC = "service.mesosphere.marathon.job"
 
 
-def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> Json:
-    view, state = job_json(job), runner.state(job.id)
-    del view["schedules"]
-    if "schedules" in embed:
-        view["schedules"] = schedule_views(runner, job)
-    if "activeRuns" in embed and state.active:  # to `dcos job list`, even an empty list means that it runs
-        view["activeRuns"] = [run_view(runner, job.id, run) for run in state.active]
-    if "historySummary" in embed:
-        view["historySummary"] = _summary(state)
-    if "history" in embed:
-        view["history"] = _summary(state) | {
-            "successfulFinishedRuns": [_finished(run) for run in state.finished if run.succeeded],
-            "failedFinishedRuns": [_finished(run) for run in state.finished if not run.succeeded],
-            "missedRuns": [
-                {"plannedAt": _time(each.planned_at), "count": each.count, "message": each.reason}
-                for each in state.missed
-            ],
-        }
-    return view
+def job_view(runner: JobRunner, job: JobSpec, embed: Collection[str]) -> JobStatus:
+    state = runner.state(job.id)
+    return JobStatus(
+        id=job.id,
+        run=job_json(job)["run"],
+        description=job.description,
+        labels=job.labels,
+        schedules=schedule_views(runner, job) if "schedules" in embed else None,
+        active_runs=tuple(run_view(runner, job.id, run) for run in state.active) if "activeRuns" in embed else (),
+        history_summary=_counts(state) if "historySummary" in embed else None,
+        history=_history(state) if "history" in embed else None,
+    )
 
 
-def schedule_views(runner: JobRunner, job: JobSpec) -> list[Json]:
-    return [job_json(each) | {"nextRunAt": _time(runner.upcoming(job.id))} for each in job.schedules]
+def schedule_views(runner: JobRunner, job: JobSpec) -> tuple[ScheduleStatus, ...]:
+    return tuple(
+        ScheduleStatus(
+            id=schedule.id,
+            cron=schedule.cron,
+            timezone=schedule.timezone,
+            starting_deadline_seconds=schedule.startingDeadlineSeconds,
+            concurrency_policy=schedule.concurrencyPolicy,
+            enabled=schedule.enabled,
+            next_run_at=_optional_time(runner.upcoming(job.id)),
+        )
+        for schedule in job.schedules
+    )
 
 
-def run_view(runner: JobRunner, job_id: str, run: Run) -> Json:
-    tasks = [
-        {
-            "id": task.id,
-            "startedAt": _time(task.started_at or task.staged_at),
-            "status": task.state or "TASK_STAGING",
-            "host": task.host,
-        }
+def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
+    tasks = tuple(
+        RunTaskStatus(
+            id=task.id,
+            started_at=_time(task.started_at or task.staged_at),
+            status=task.state or "TASK_STAGING",
+            host=task.host,
+        )
         for task in run.tasks
-    ]
-    return {
-        "id": run.id,
-        "jobId": job_id,
-        "status": _status(run),
-        "createdAt": _time(run.created_at),
-        "completedAt": _time(run.finished_at),
-        "tasks": tasks,
-        "plannedAt": _time(run.planned_at),
-        "exitCode": run.exit_code,
-        "message": _message(runner, job_id, run),
-    }
+    )
+    return RunStatus(
+        id=run.id,
+        job_id=job_id,
+        status=_state(run),
+        created_at=_time(run.created_at),
+        completed_at=_optional_time(run.finished_at),
+        tasks=tasks,
+        planned_at=_optional_time(run.planned_at),
+        exit_code=run.exit_code,
+        message=_message(runner, job_id, run),
+    )
 
 
 def log_sources(state: JobState) -> dict[TaskPlace, bool]:
@@ -90,12 +104,12 @@ def add_metrics(runner: JobRunner, exposition: Exposition) -> None:
             exposition.add(f"{_METRIC}.{name}", value, kind, about, {"id": id})
 
 
-def _status(run: Run) -> str:
+def _state(run: Run) -> RunState:
     if run.finished_at is not None:
-        return "SUCCESS" if run.succeeded else "FAILED"
+        return RunState.SUCCESS if run.succeeded else RunState.FAILED
     if run.task is None:
-        return "INITIAL"
-    return "ACTIVE" if run.task.started_at else "STARTING"
+        return RunState.INITIAL
+    return RunState.ACTIVE if run.task.started_at else RunState.STARTING
 
 
 def _message(runner: JobRunner, job_id: str, run: Run) -> str:
@@ -108,28 +122,44 @@ def _message(runner: JobRunner, job_id: str, run: Run) -> str:
     return "stopping" if run.stopping else ""
 
 
-def _summary(state: JobState) -> Json:
-    return {
-        "successCount": state.success_count,
-        "failureCount": state.failure_count,
-        "lastSuccessAt": _time(state.last(succeeded=True)),
-        "lastFailureAt": _time(state.last(succeeded=False)),
-        "missedCount": state.missed_count,
-        "lastMissedAt": _time(state.missed[0].planned_at) if state.missed else None,
-    }
+def _counts(state: JobState) -> RunCounts:
+    return RunCounts(
+        success_count=state.success_count,
+        failure_count=state.failure_count,
+        last_success_at=_optional_time(state.last(succeeded=True)),
+        last_failure_at=_optional_time(state.last(succeeded=False)),
+        missed_count=state.missed_count,
+        last_missed_at=_time(state.missed[0].planned_at) if state.missed else None,
+    )
 
 
-def _finished(run: Run) -> Json:
-    return {
-        "id": run.id,
-        "createdAt": _time(run.created_at),
-        "finishedAt": _time(run.finished_at),
-        "tasks": [task.id for task in run.tasks],
-        "plannedAt": _time(run.planned_at),
-        "exitCode": run.exit_code,
-        "message": run.message,
-    }
+def _history(state: JobState) -> RunHistory:
+    return RunHistory(
+        **asdict(_counts(state)),
+        successful_finished_runs=tuple(_finished(run) for run in state.finished if run.succeeded),
+        failed_finished_runs=tuple(_finished(run) for run in state.finished if not run.succeeded),
+        missed_runs=tuple(
+            MissedTimes(planned_at=_time(missed.planned_at), count=missed.count, message=missed.reason)
+            for missed in state.missed
+        ),
+    )
 
 
-def _time(seconds: float | None) -> str | None:
-    return None if seconds is None else version_text(seconds).replace("Z", "+0000")
+def _finished(run: Run) -> FinishedRun:
+    return FinishedRun(
+        id=run.id,
+        created_at=_time(run.created_at),
+        finished_at=_optional_time(run.finished_at),
+        tasks=tuple(task.id for task in run.tasks),
+        planned_at=_optional_time(run.planned_at),
+        exit_code=run.exit_code,
+        message=run.message,
+    )
+
+
+def _time(seconds: float) -> str:
+    return version_text(seconds).replace("Z", "+0000")
+
+
+def _optional_time(seconds: float | None) -> str | None:
+    return None if seconds is None else _time(seconds)

@@ -1,0 +1,140 @@
+"""How jobs and their runs are shown."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+from datetime import datetime
+from typing import Any
+
+import click
+import msgspec
+
+from mesosctl.cli.common import table, would
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.operation import OperationView
+from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
+from mesosctl.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
+from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
+from mesosctl.text import printable
+
+_STATES: Mapping[str, str] = {
+    RunState.INITIAL: "waiting",
+    RunState.STARTING: "starting",
+    RunState.ACTIVE: "running",
+    RunState.SUCCESS: "succeeded",
+    RunState.FAILED: "failed",
+    RunState.MISSED: "missed",
+}
+
+
+class RunJobView(OperationView[JobRunPlan, RunEvent, RunStatus]):
+    def __init__(self, *, quiet: bool) -> None:
+        self._quiet = quiet
+        self.failed: RunStatus | None = None
+        """The run, once it has failed."""
+
+    def show_plan(self, plan: JobRunPlan, *, dry_run: bool) -> None:
+        if dry_run:
+            would(f"run {plan.title}")
+
+    def show_event(self, event: RunEvent) -> None:
+        if isinstance(event, RunStarted) and not self._quiet:
+            show_remark(event.run.job_id, f"run {event.run.id} started")
+        elif isinstance(event, RunRemark) and not self._quiet:
+            show_remark(event.job, event.text)
+
+    def show_outcome(self, outcome: RunStatus) -> None:
+        if outcome.status == RunState.FAILED:
+            self.failed = outcome
+            say(f"mesosctl: run {outcome.id} of {outcome.job_id} failed: {outcome.message}", err=True)
+
+    def document(
+        self, plan: JobRunPlan | None, events: Sequence[RunEvent], outcome: RunStatus | None
+    ) -> Mapping[str, object]:
+        if plan is None:
+            return {}
+        last_known = next((event.run for event in reversed(events) if not isinstance(event, RunRemark)), None)
+        return {"id": plan.id, "run": _json(outcome or last_known)}
+
+
+def show_remark(job: str, text: str) -> None:
+    say(f"{job}: {text}", err=True)
+
+
+def write_output(stream: str, text: str) -> None:
+    click.echo(text, nl=False, err=stream == "stderr")
+
+
+def show_jobs(jobs: Sequence[JobStatus]) -> None:
+    if not jobs:
+        say("no jobs")
+        return
+    _table([("ID", "SCHEDULE", "NEXT RUN", "ACTIVE", "LAST RESULT", "LAST SUCCESS"), *map(_job_row, jobs)])
+    if notes := [f"{job.id}: {note}" for job in jobs if (note := trouble(job))]:
+        for line in ("", *notes):
+            say(line)
+
+
+def jobs_document(jobs: Sequence[JobStatus]) -> object:
+    """Unlike in the API, `activeRuns` is there even if it is empty."""
+    return {"jobs": [_json(job) | {"activeRuns": _json(job.active_runs)} for job in jobs]}
+
+
+def show_history(job: JobStatus) -> None:
+    runs, history = runs_of(job), job.history or RunHistory()
+    if not runs:
+        say(f"{job.id} has not run yet")
+        return
+    _table([("RUN", "CREATED", "TOOK", "RESULT", "MESSAGE"), *map(_run_row, runs)])
+    say(f"\nin total: {history.success_count} succeeded, {history.failure_count} failed, {history.missed_count} missed")
+
+
+def history_document(job: JobStatus) -> object:
+    history = job.history or RunHistory()
+    counts = {"success": history.success_count, "failure": history.failure_count, "missed": history.missed_count}
+    return {"id": job.id, "runs": _json(runs_of(job)), "counts": counts}
+
+
+def local_time(text: str | None) -> str:
+    """In this machine's time zone."""
+    return f"{datetime.fromisoformat(text).astimezone():%Y-%m-%d %H:%M:%S %Z}" if text else "-"
+
+
+def _job_row(job: JobStatus) -> tuple[str, ...]:
+    schedule, upcoming = "-", "-"
+    if job.schedules:
+        schedule = f"{job.schedules[0].cron} ({job.schedules[0].timezone})"
+        upcoming = local_time(job.next_run_at) if job.next_run_at else "disabled"
+    last = last_result(job)
+    success = local_time(job.history.last_success_at if job.history else None)
+    return job.id, schedule, upcoming, str(len(job.active_runs)), _result(last) if last else "-", success
+
+
+def _run_row(run: ListedRun) -> tuple[str, ...]:
+    message = "" if run.status == RunState.SUCCESS else run.message
+    return run.id or "-", local_time(run.created_at), _duration(run), _result(run), message
+
+
+def _result(run: ListedRun) -> str:
+    state = _STATES.get(run.status, run.status.lower())
+    if run.exit_code:
+        return f"{state} (exit code {run.exit_code})"
+    return f"{state} ({run.count} times)" if run.count > 1 else state
+
+
+def _duration(run: ListedRun) -> str:
+    if not run.finished_at:
+        return "-"
+    elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.created_at)
+    minutes, seconds = divmod(max(0, round(elapsed.total_seconds())), 60)
+    return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
+
+
+def _table(rows: Sequence[tuple[str, ...]]) -> None:
+    table([tuple(map(printable, row)) for row in rows])
+
+
+def _json(value: object) -> Any:
+    """With lists for tuples and text for enums, which YAML needs."""
+    return json.loads(msgspec.json.encode(value))

@@ -1,0 +1,66 @@
+"""How changes of jobs are shown."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.diffs import show_diff
+from mesosctl.cli.output.job_runs import local_time
+from mesosctl.cli.output.operation import OperationView
+from mesosctl.operations.apps.jobs import JobApplied, JobRemoval, JobRemovalPlan, JobsPlan
+from mesosctl.text import plural
+
+_PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
+_DONE = {"create": "created", "update": "updated", "none": "is unchanged"}
+
+
+class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
+    """The document lists what a dry run would do, and what a real run has done before it ended."""
+
+    def __init__(self) -> None:
+        self._dry_run = False
+
+    def show_plan(self, plan: JobsPlan, *, dry_run: bool) -> None:
+        self._dry_run = dry_run
+        for warning in plan.warnings:
+            say(f"warning: {warning}", err=True)
+        for change in plan.changes:
+            show_diff(change.diff)
+            if dry_run:
+                say(f"{change.id} {_PLANNED[change.kind]}")
+
+    def show_event(self, event: JobApplied) -> None:
+        line = f"{event.change.id} {_DONE[event.change.kind]}"
+        say(f"{line}; next run: {local_time(event.next_run_at)}" if event.next_run_at else line)
+
+    def document(self, plan: JobsPlan | None, events: Sequence[JobApplied], outcome: None) -> Mapping[str, object]:
+        if plan is None:
+            return {}
+        changes = plan.changes if self._dry_run else [event.change for event in events]
+        return {"jobs": [{"id": change.id, "change": change.kind} for change in changes]}
+
+
+class DestroyJobsView(OperationView[JobRemovalPlan, JobRemoval, None]):
+    """The document lists what a dry run would do, and what a real run has done before it ended."""
+
+    def __init__(self) -> None:
+        self._planned: Sequence[JobRemoval] = ()
+
+    def show_plan(self, plan: JobRemovalPlan, *, dry_run: bool) -> None:
+        self._planned = plan.removals if dry_run else ()
+        for removal in self._planned:
+            _show_removal(removal, "would be destroyed")
+
+    def show_event(self, event: JobRemoval) -> None:
+        _show_removal(event, "destroyed")
+
+    def document(
+        self, plan: JobRemovalPlan | None, events: Sequence[JobRemoval], outcome: None
+    ) -> Mapping[str, object]:
+        return {"jobs": [{"id": removal.id, "change": "destroy"} for removal in self._planned or events]}
+
+
+def _show_removal(removal: JobRemoval, verb: str) -> None:
+    line = f"{removal.id} {verb}"
+    say(f"{line}, and {plural(removal.active_runs, 'run')} stopped" if removal.active_runs else line)

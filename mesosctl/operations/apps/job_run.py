@@ -1,0 +1,100 @@
+"""Runs a stored job, or a command or an image once, and follows the run to its end."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+from mesosctl.clients.errors import NotFound
+from mesosctl.clients.jobs import JobClient
+from mesosctl.definitions.jobs import one_off
+from mesosctl.errors import MesosctlError
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.job_output import RunOutput, Write
+from mesosctl.marathon_model.answers.jobs import RunStatus
+from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
+
+
+@frozen(kw_only=True)
+class OneOffTask:
+    cmd: str | None
+    image: str | None
+    cpus: float
+    mem: float
+
+
+@frozen(kw_only=True)
+class JobRunPlan(MarathonPlan):
+    id: str
+    title: str
+    """The id of a stored job, or else the command or the image."""
+    temporary: dict[str, Any] | None = None
+    """The definition of a job that exists only for this run."""
+
+
+@frozen()
+class RunStarted:
+    run: RunStatus
+
+
+@frozen()
+class RunRemark:
+    job: str
+    text: str
+
+
+@frozen()
+class RunStopped:
+    """The run has ended after an interrupt, so the operation has no outcome."""
+
+    run: RunStatus
+
+
+RunEvent = RunStarted | RunRemark | RunStopped
+
+
+@frozen(kw_only=True)
+class RunJob(MarathonOperation[JobRunPlan, RunEvent, RunStatus]):
+    """KeyboardInterrupt stops the run. A run that fails is an outcome, not an error."""
+
+    job: str | OneOffTask
+    """The id of a stored job, or what to run instead."""
+    write: Write
+    """Gets the output, which can be too much to keep as events."""
+    wait: bool = True
+
+    def plan(self, connection: ClusterConnection) -> JobRunPlan:
+        jobs = JobClient(connection.marathon)
+        if isinstance(self.job, str):
+            connection.refuse_images([{"id": self.job, "container": jobs.job(self.job).run}])
+            return JobRunPlan(id=self.job, title=self.job)
+        task = self.job
+        job = one_off(cmd=task.cmd, image=task.image, cpus=task.cpus, mem=task.mem, group=jobs.deploy_group())
+        connection.refuse_images([{"id": job["id"], "container": job["run"]}])
+        jobs.completed(job, exists=False)
+        return JobRunPlan(id=job["id"], title=task.cmd or task.image or "", temporary=job)
+
+    def apply(self, plan: JobRunPlan, connection: ClusterConnection, emit: Callable[[RunEvent], None]) -> RunStatus:
+        jobs = JobClient(connection.marathon)
+        if plan.temporary is None:
+            return self._run(jobs, plan.id, emit)
+        try:
+            jobs.put(plan.temporary, exists=False)
+            return self._run(jobs, plan.id, emit)
+        finally:
+            with suppress(MesosctlError):  # Marathon removes it later
+                jobs.destroy(plan.id, stop_runs=True)
+
+    def _run(self, jobs: JobClient, id: str, emit: Callable[[RunEvent], None]) -> RunStatus:
+        output = RunOutput(jobs, id, self.write, lambda text: emit(RunRemark(id, text)))
+        run = jobs.start(id)
+        try:
+            emit(RunStarted(run))
+            return output.follow(run.id) if self.wait else run
+        except KeyboardInterrupt:
+            with suppress(NotFound):  # it has just ended
+                jobs.stop(id, run.id)
+            emit(RunStopped(output.follow(run.id)))
+            raise

@@ -1,0 +1,132 @@
+"""Creates, updates and destroys jobs."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Literal
+
+import msgspec
+
+from mesosctl.clients.errors import InvalidDefinition
+from mesosctl.clients.jobs import JobClient
+from mesosctl.definitions.files import Definition, Json, file_warnings
+from mesosctl.errors import RefusedError
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.diff import masked_diff
+from mesosctl.marathon_model.answers.jobs import JobStatus
+from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
+from mesosctl.text import plural
+
+
+@frozen(kw_only=True)
+class JobChange:
+    definition: Definition
+    kind: Literal["create", "update", "none"]
+    diff: Sequence[str] = ()
+
+    @property
+    def id(self) -> str:
+        return self.definition.id
+
+
+@frozen(kw_only=True)
+class JobsPlan(MarathonPlan):
+    changes: tuple[JobChange, ...] = ()
+    warnings: tuple[str, ...] = ()
+    """About the text of the files."""
+
+
+@frozen(kw_only=True)
+class JobApplied:
+    change: JobChange
+    next_run_at: str | None = None
+
+
+@frozen(kw_only=True)
+class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
+    """Nothing is stored unless Marathon accepts all definitions."""
+
+    definitions: Sequence[Definition]
+    """As `definitions.jobs.as_jobs` gives them."""
+
+    def plan(self, connection: ClusterConnection) -> JobsPlan:
+        jobs = JobClient(connection.marathon)
+        connection.refuse_images({"id": job.id, "container": job.body["run"]} for job in self.definitions)
+        stored = {job.id: job for job in jobs.jobs("schedules")}
+        changes = self._changes(jobs, stored)
+        return JobsPlan(
+            pending=any(change.kind != "none" for change in changes),
+            changes=changes,
+            warnings=file_warnings(self.definitions),
+        )
+
+    def apply(self, plan: JobsPlan, connection: ClusterConnection, emit: Callable[[JobApplied], None]) -> None:
+        jobs = JobClient(connection.marathon)
+        for change in plan.changes:
+            if change.kind == "none":
+                emit(JobApplied(change=change))
+            else:
+                job = jobs.put(change.definition.body, exists=change.kind == "update")
+                emit(JobApplied(change=change, next_run_at=job.next_run_at))
+
+    def _changes(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
+        """Raises InvalidDefinition, with the problems of all definitions."""
+        changes, problems = [], []
+        for definition in self.definitions:
+            try:
+                changes.append(_change(jobs, definition, stored.get(definition.id)))
+            except InvalidDefinition as error:
+                problems.append(f"{definition.id}: {error.what}")
+        if problems:
+            raise InvalidDefinition("\n".join(problems), fix="nothing was changed")
+        return tuple(changes)
+
+
+@frozen(kw_only=True)
+class JobRemoval:
+    id: str
+    active_runs: int
+
+
+@frozen(kw_only=True)
+class JobRemovalPlan(MarathonPlan):
+    removals: tuple[JobRemoval, ...]
+
+
+@frozen(kw_only=True)
+class DestroyJobs(MarathonOperation[JobRemovalPlan, JobRemoval, None]):
+    ids: Sequence[str]
+    stop_runs: bool = False
+
+    def plan(self, connection: ClusterConnection) -> JobRemovalPlan:
+        jobs, ids = JobClient(connection.marathon), dict.fromkeys(self.ids)
+        removals = tuple(JobRemoval(id=id, active_runs=len(jobs.job(id, "activeRuns").active_runs)) for id in ids)
+        for removal in removals:
+            if removal.active_runs and not self.stop_runs:
+                what = f"{removal.id} has {plural(removal.active_runs, 'active run')}"
+                raise RefusedError(what, fix="wait, or add --force to stop the job")
+        return JobRemovalPlan(removals=removals, question=f"Destroy {', '.join(ids)}?")
+
+    def apply(self, plan: JobRemovalPlan, connection: ClusterConnection, emit: Callable[[JobRemoval], None]) -> None:
+        for removal in plan.removals:
+            JobClient(connection.marathon).destroy(removal.id, stop_runs=self.stop_runs)
+            emit(removal)
+
+
+def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -> JobChange:
+    """Both sides of the comparison come from Marathon, so the client needs to know no defaults."""
+    after = _definition_of(jobs.completed(definition.body, exists=stored is not None))
+    if stored is None:
+        return JobChange(definition=definition, kind="create")
+    before = _definition_of(stored)
+    if before == after:
+        return JobChange(definition=definition, kind="none")
+    return JobChange(definition=definition, kind="update", diff=masked_diff(definition.id, before, after))
+
+
+def _definition_of(job: JobStatus) -> Json:
+    definition: Json = msgspec.json.decode(msgspec.json.encode(job))
+    for schedule in definition.setdefault("schedules", []):
+        del schedule["nextRunAt"]
+    return definition
