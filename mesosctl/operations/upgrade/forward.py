@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
+from mesosctl.engine.failure_causes import advised_for
 from mesosctl.model import Host
 from mesosctl.operations import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
@@ -74,10 +75,8 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
             canary.finalize_earlier(context)
         outcome = canary.roll_out(context, plan.before, plan.canaries, plan.steps)
         for host in outcome.report.hosts.values():
-            if host.failure:  # the causes say what to do after a `bootstrap`
-                host.failure = replace(
-                    host.failure, fix=host.failure.fix.replace("mesosctl bootstrap", "mesosctl upgrade")
-                )
+            if host.failure:
+                host.failure = advised_for("upgrade", host.failure)
         return outcome
 
     def _packages(self, context: Context) -> package_versions.Versions:
