@@ -45,6 +45,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     probes = _probes(run, status, causes) if probe and not own_faults and not status.disasters else []
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
+    causes += work_causes.of_set_aside(status)
     return Examination(status, tuple(causes), tuple(probes))
 
 

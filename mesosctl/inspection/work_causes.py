@@ -13,6 +13,7 @@ from mesosctl.inspection.doctor import Cause
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.expiry import AUTHORITY
+from mesosctl.tasks import set_aside
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.tasks.refusal import SHOWN
@@ -80,6 +81,14 @@ def of_acme(status: ClusterStatus) -> Iterator[Cause]:
         hosts = tuple(dict.fromkeys(host for host, _ in failures))
         evidence = "\n".join(f"{host}: {message}" for host, message in failures[:SHOWN])
         yield Cause(acme.CAUSE, "failed certificate orders", hosts, evidence, fix)
+
+
+def of_set_aside(status: ClusterStatus) -> Iterator[Cause]:
+    """Stored items that a server works without."""
+    for host in status.hosts:
+        for problem in host.problems:
+            if problem.cause == set_aside.CAUSE:
+                yield Cause(set_aside.CAUSE, "a stored item is set aside", (host.host,), problem.message, problem.fix)
 
 
 def _evidence(apps: Sequence[AppDiagnosis]) -> str:
