@@ -205,6 +205,6 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
 
 
 def test_rollback_names_the_jobs_that_would_stop() -> None:
-    with app_server.serving(lambda *_: (200, [job()])) as server:
+    with app_server.serving(lambda *_: (200, [job() | {"description": "", "labels": {}}])) as server:
         (loss,) = lost_jobs(MarathonClient([HttpServer(server.url)]))
     assert loss.startswith("shop.dump: the previous version cannot run jobs")
