@@ -24,6 +24,7 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.security import vault
+from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
@@ -157,7 +158,7 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
         for problem in full or ([] if host.host in explained else host.problems):
             if host.host in port_taken and any(words in problem.message.lower() for words in PORT_TAKEN):
                 continue
-            if problem.cause == acme.CAUSE:
+            if problem.cause in (acme.CAUSE, set_aside.CAUSE):
                 continue  # `work_causes` names it last, because it explains nothing else on the host
             what, fix = PROBLEMS.get(problem.cause, "service keeps exiting"), problem.fix
             if "Incompatible agent info" in problem.message:

@@ -2,11 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Resource
+from mesosctl.tasks import set_aside
+from mesosctl.tasks.ask import packed
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
@@ -21,6 +27,7 @@ class AgentState:
 
     registered: bool
     """With the leading master."""
+    set_aside: tuple[SetAside, ...] = ()
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -49,11 +56,19 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 
 def _ask(cluster: Cluster, host: Host) -> str:
-    return f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
+    question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
+    if cluster.distribution == "bundled":
+        question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+    return question
 
 
 def _read(answer: PrintedValues) -> AgentState:
-    return AgentState(answer.first("registered") == "yes")
+    return AgentState(answer.first("registered") == "yes", set_aside.read(answer.first("agent_set_aside")))
+
+
+def _problems(state: AgentState) -> Iterator[HostFailure]:
+    fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
+    return set_aside.problems(state.set_aside, lambda item: fix)
 
 
 def _registered(state: AgentState) -> bool:
@@ -80,5 +95,5 @@ COMPONENT = Component(
     address=service.agent_address,
     open_to_all=_open_to_all,
     before_reset=_end_tasks,
-    probe=Probe(key="registered", ask=_ask, read=_read, document=_registered),
+    probe=Probe(key="registered", ask=_ask, read=_read, problems=_problems, document=_registered),
 )

@@ -9,6 +9,7 @@ were called slaves up to 0.28, and the start scripts still read `slaves`: both n
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
+from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
@@ -156,10 +157,14 @@ def _directories(cluster: Cluster, host: Host) -> Iterable[Directory]:
         # A MOUNT disk is left alone: its root is a volume, with the mode and owner that the task needs.
         shared = (disk.path for disk in agent.disks if disk.type is DiskType.PATH)
         uses += [(path, program, ".".join(host.origin("disks")), DISK_ENTRIES) for path in shared]
+    reached_by_tasks = [mesos.prefix, *(path for path, *_ in uses[1:])]
     directories: dict[str, Directory] = {}
     for path, service, key, entries in uses:
         earlier = directories[path].entries if path in directories else ()
-        directories[path] = Directory(path=path, service=service, key=key, entries=(*earlier, *entries))
+        # Logs hold the audit lines of all logins. Tasks must be able to reach the other directories.
+        holds_only_logs = not any(PurePosixPath(other).is_relative_to(path) for other in reached_by_tasks)
+        mode = "0750" if path == mesos.log_dir and holds_only_logs else "0755"
+        directories[path] = Directory(path=path, mode=mode, service=service, key=key, entries=(*earlier, *entries))
     return directories.values()
 
 

@@ -255,6 +255,11 @@ def agent_metrics(cluster: Cluster, host: Host) -> str:
     return _get(agent_flags(cluster, host), "/metrics/snapshot", "http_credentials")
 
 
+def agent_set_aside(cluster: Cluster, host: Host) -> str:
+    """A sh command that prints the answer of the host's bundled agent to `/set-aside`."""
+    return _get(agent_flags(cluster, host), "/set-aside", "http_credentials")
+
+
 def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
     """A sh command that prints the answer to a GET, including its head.
 
