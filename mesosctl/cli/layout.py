@@ -28,7 +28,7 @@ def width() -> int:
 def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
     """Rows as aligned columns. If they are too wide, each continues on an indented line, because ids and fingerprints
     are useless when cut: from the column with the index `fold`, or from the first one that does not fit."""
-    rows = [tuple(map(printable, row)) for row in rows]
+    rows = [tuple(printable(cell).replace("\n", r"\n") for cell in row) for row in rows]  # no cell can forge a row
     sizes = [max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)]
     room = width() + len(GAP)
     fit = max(1, sum(sum(sizes[: number + 1]) <= room for number in range(len(sizes))))
