@@ -101,7 +101,14 @@ def test_tasks_get_their_secrets_and_nothing_shows_them(marathon: SecuredMaratho
     assert marathon.get("/v2/secrets/store/password").status == 405
 
     assert (put(marathon, "store/password", b"\0"), put(marathon, "store/password", b"second")) == (422, 200)
-    assert listed(marathon)["store/password"]["outdated"] == ["/store/pod", "/store/web"]
+    second = listed(marathon)["store/password"]
+    assert second["outdated"] == second["previous"]["running"] == ["/store/pod", "/store/web"]
+    undo = {"rollback": second["changedAt"]}
+    for _ in ("first", "repeated"):
+        answer = marathon.request("PUT", "/v2/secrets/store/password", undo)
+        assert (answer.status, answer.json["outdated"]) == (200, [])
+    assert put(marathon, "store/password", b"later") == 200
+    assert marathon.request("PUT", "/v2/secrets/store/password", undo).status == 409
     assert marathon.request("DELETE", "/v2/secrets/store/password").status == 409
     assert marathon.request("DELETE", "/v2/secrets/store/password?force=true").status == 200
     assert marathon.request("POST", "/v2/apps/store/web/restart").status == 422
@@ -110,6 +117,7 @@ def test_tasks_get_their_secrets_and_nothing_shows_them(marathon: SecuredMaratho
         lambda: [each for each in marathon.get("/v2/diagnoses").json["diagnoses"] if each.get("cause") == "secret"]
     )
     assert put(marathon, "store/password", b"third") == 201
+    assert listed(marathon)["store/password"]["previous"] is None
     marathon.until(lambda: digests(folder, b"third") == 1)
 
 
