@@ -66,6 +66,7 @@ def printable(text: str) -> str:
     Colours are dropped; any other control character is shown as its escape, so that nothing is hidden.
     """
     plain = re.sub(r"\x1b\[[0-9;]*m|\r(?=\n|$)", "", text)
+    plain = re.sub(r"[\u202a-\u202e\u2066-\u2069]", lambda match: f"\\u{ord(match[0]):04x}", plain)  # they reorder text
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", lambda match: f"\\x{ord(match[0]):02x}", plain)
 
 
