@@ -8,6 +8,8 @@ from __future__ import annotations
 import json
 import math
 import re
+from collections import Counter
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -17,7 +19,16 @@ from mesosctl.errors import UsageError
 
 TEXTS = frozenset(("env", "environment", "labels", "args", "argv", "constraints", "parameters"))
 """Fields that contain nothing but text, at any depth."""
+_REPEATABLE = ("_", "//", "#", "<<")
+"""How comments begin, and YAML's merge key."""
 _YAML = "tag:yaml.org,2002:"
+_YAML_FIXES = {
+    "\t": "use spaces instead of tabs",
+    "```": "remove the lines with ```, which are Markdown",
+    "@": "put a value that begins with @ in quotes",
+    "*": "put a value that begins with * in quotes",
+}
+"""By the text at the place of an error."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +48,41 @@ def documents(text: str, name: str) -> list[Any]:
     return [document for document in plain if document is not None]
 
 
+def repeated_keys(text: str, name: str) -> list[str]:
+    """A warning for each key that a mapping has twice, in a text that `documents` can read."""
+    repeated: list[tuple[str, str]] = []
+
+    def note(pairs: list[tuple[str, object]]) -> None:
+        repeated.extend((name, key) for key, count in Counter(key for key, _ in pairs).items() if count > 1)
+
+    try:
+        json.loads(text, object_pairs_hook=note)
+    except json.JSONDecodeError:
+        keys = (key for root in yaml.compose_all(text, _Loader) for key in _repeated_in(root, set()))
+        repeated = [(f"{name}:{key.start_mark.line + 1}:{key.start_mark.column + 1}", key.value) for key in keys]
+    return [
+        f"{place}: {key} is given twice, and only the last one counts"
+        for place, key in repeated
+        if not key.startswith(_REPEATABLE)
+    ]
+
+
+def _repeated_in(node: yaml.Node, visited: set[yaml.Node]) -> Iterator[yaml.ScalarNode]:
+    if node in visited:  # through an alias
+        return
+    visited.add(node)
+    if isinstance(node, yaml.SequenceNode):
+        for item in node.value:
+            yield from _repeated_in(item, visited)
+    elif isinstance(node, yaml.MappingNode):
+        names = set()
+        for key, value in node.value:
+            if key.value in names:
+                yield key
+            names.add(key.value)
+            yield from _repeated_in(value, visited)
+
+
 def _parsed(text: str, name: str) -> list[Any]:
     start = text.lstrip()
     if start.startswith(("{", "[", "//", "/*")):  # as JSON: YAML forbids its tabs, and tells less of mistakes
@@ -51,9 +97,7 @@ def _parsed(text: str, name: str) -> list[Any]:
     except yaml.MarkedYAMLError as error:
         if name.endswith(".json") and start.startswith("#"):
             raise _json_error(json.JSONDecodeError("", text, text.index("#")), name) from None
-        mark = error.problem_mark
-        place = f"{name}:{mark.line + 1}:{mark.column + 1}" if mark else name
-        raise UsageError(f"is not valid YAML: {error.problem or error.context}", where=place) from None
+        raise _yaml_error(error, text, name) from None
     except (yaml.YAMLError, ValueError) as error:
         raise UsageError(f"is not valid YAML: {error}", where=name) from None
 
@@ -62,11 +106,22 @@ def _float(text: str) -> _Scalar:
     return _Scalar(float(text), text)
 
 
+def _yaml_error(error: yaml.MarkedYAMLError, text: str, name: str) -> UsageError:
+    what, mark = f"is not valid YAML: {error.problem or error.context}", error.problem_mark
+    if mark is None:
+        return UsageError(what, where=name)
+    marks = [place for place in (mark, error.context_mark) if place]
+    fix = next((fix for start, fix in _YAML_FIXES.items() for at in marks if text.startswith(start, at.index)), None)
+    return UsageError(what, where=f"{name}:{mark.line + 1}:{mark.column + 1}", fix=fix)
+
+
 def _json_error(error: json.JSONDecodeError, name: str) -> UsageError:
     place = f"{name}:{error.lineno}:{error.colno}"
     if error.doc.startswith(("//", "/*", "#"), error.pos):
         fix = 'remove it, write it as a field ("_comment": "…"), or use YAML'
         return UsageError("is not valid JSON: JSON has no comments", where=place, fix=fix)
+    if error.doc.startswith(("}", "]"), error.pos) and error.doc[: error.pos].rstrip().endswith(","):
+        return UsageError("is not valid JSON: JSON has no comma after the last item", where=place, fix="remove it")
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
 
 

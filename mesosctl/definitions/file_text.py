@@ -6,7 +6,7 @@ import re
 from itertools import islice
 from typing import Any, NamedTuple
 
-from mesosctl.definitions.documents import documents
+from mesosctl.definitions.documents import documents, repeated_keys
 from mesosctl.errors import UsageError
 from mesosctl.text import as_it_looks, decoded, invisible_characters
 
@@ -28,7 +28,7 @@ def content_of(data: bytes, name: str) -> FileContent:
     text = _text(data, name)
     invisible = list(islice(invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
     if not invisible:
-        return FileContent(documents(text, name))
+        return FileContent(documents(text, name), tuple(repeated_keys(text, name)))
     (where, problem), *others = [
         (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
     ]
@@ -41,7 +41,7 @@ def content_of(data: bytes, name: str) -> FileContent:
         raise blame from None
     if _looks_different(written, text, name):
         raise blame
-    return FileContent(written, (f"{where}: {problem}", *further))
+    return FileContent(written, (f"{where}: {problem}", *further, *repeated_keys(text, name)))
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:
