@@ -18,6 +18,7 @@ import msgspec
 
 from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
+from mesosctl.marathon_model.names_trouble import NamesTrouble
 from mesosctl.runtime.ingress.haproxy import STOP_SECONDS, HaproxyError, write_atomically
 from mesosctl.runtime.names import host_resolvers, namespaces, records, resolv_conf
 from mesosctl.runtime.names.feed import NameFeed
@@ -50,7 +51,7 @@ class NamesController:
         self._records_basis: object = None
         self._is_serving, self._is_reachable = False, True
         self._mounted: object = None
-        self._troubles = {"update": "", "files": "", "disk": ""}
+        self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
         self._status = b""
 
     async def run(self) -> None:
@@ -100,7 +101,7 @@ class NamesController:
             except _FAILURES as error:
                 log.error("%s", error)
                 trouble = str(error)
-        self._troubles["update"] = trouble
+        self._troubles[NamesTrouble.UPDATE] = trouble
         self._report()
 
     def _records(self) -> records.Records:
@@ -166,9 +167,9 @@ class NamesController:
             self._publish()
             settings = msgspec.json.decode(self._settings_file.read_bytes(), type=NamesSettings)
             self._settings = self._settings if settings == self._settings else settings
-            self._troubles["files"] = ""
+            self._troubles[NamesTrouble.FILES] = ""
         except _FAILURES as error:
-            self._troubles["files"] = str(error)
+            self._troubles[NamesTrouble.FILES] = str(error)
         if before != (self._settings, self._dns):
             self._changed.set()
 
@@ -190,10 +191,10 @@ class NamesController:
             self._read_files()  # Docker's networks are not files
             try:
                 await self._feed.save()
-                self._troubles["disk"] = ""
+                self._troubles[NamesTrouble.DISK] = ""
             except OSError as error:
-                self._troubles["disk"] = f"cannot write to {settings.work_dir}: {error.strerror}"
-            if self._troubles["update"] or self._feed.unresolved:
+                self._troubles[NamesTrouble.DISK] = f"cannot write to {settings.work_dir}: {error.strerror}"
+            if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
             self._report()
             await asyncio.sleep(_CHECK_SECONDS)
@@ -208,16 +209,24 @@ class NamesController:
                 self._changed.set()
             await asyncio.sleep(_CHECK_SECONDS)
 
+    def _present_troubles(self) -> Iterator[tuple[NamesTrouble, str]]:
+        """The gravest first."""
+        settings = self._settings
+        if not self._is_serving:
+            yield NamesTrouble.RESOLVER, "unbound does not answer"
+        if not self._is_reachable:
+            yield NamesTrouble.FIREWALL, f"a firewall keeps containers from port 53 of {settings.address}"
+        if _identity(settings.resolv_conf) is None:
+            yield NamesTrouble.RESOLV_CONF, f"there is no {settings.resolv_conf}"
+        yield from ((code, message) for code, message in self._troubles.items() if message)
+        if self._feed.trouble:
+            yield NamesTrouble.MARATHON, self._feed.trouble
+        for host in self._feed.unresolved:
+            yield NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}"
+
     def _report(self) -> None:
         settings, known = self._settings, self._feed.known
-        troubles = [
-            "unbound does not answer" * (not self._is_serving),
-            f"a firewall keeps containers from port 53 of {settings.address}" * (not self._is_reachable),
-            f"there is no {settings.resolv_conf}" * (_identity(settings.resolv_conf) is None),
-            *self._troubles.values(),
-            self._feed.trouble,
-            *(f"cannot resolve the host {host}" for host in self._feed.unresolved[:1]),
-        ]
+        code, trouble = next(self._present_troubles(), ("", ""))
         problems = [f"{id}: {problem}" for id, app in known.apps.items() for problem in app.problems]
         problems += [
             f"{id}: {vip.name}.{VIP_DOMAIN} is not served: names.network is full"
@@ -228,7 +237,8 @@ class NamesController:
         report = {
             "apps": sum(bool(app.tasks) for app in known.apps.values()),
             "vips": len(known.vips),
-            "trouble": next(filter(None, troubles), ""),
+            "trouble": trouble,
+            "trouble_code": code,
             "problems": sorted(problems),
         }
         if (status := msgspec.json.encode(report)) != self._status:

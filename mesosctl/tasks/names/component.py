@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.names_trouble import may_lack_marathon, trouble_code
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
@@ -26,6 +27,7 @@ class ResolverState:
     vips: int = 0
     trouble: str = ""
     """Why some tasks cannot use it, or why its names may be out of date."""
+    trouble_code: str = ""
     problems: tuple[str, ...] = ()
     """Those of single apps."""
 
@@ -43,6 +45,7 @@ class Resolvers:
     apps: int = 0
     vips: int = 0
     trouble: str = ""
+    trouble_code: str = ""
     problems: tuple[str, ...] = ()
 
     @property
@@ -51,7 +54,7 @@ class Resolvers:
 
     @property
     def only_lacks_marathon(self) -> bool:
-        return not self.missing and "Marathon" in self.trouble
+        return not self.missing and may_lack_marathon(self.trouble_code)
 
     def describe(self, unasked: frozenset[str]) -> Description:
         if not self.resolving:
@@ -76,9 +79,13 @@ def read(answer: PrintedValues) -> ResolverState:
         report = json.loads(answer.first("names"))
     except ValueError:
         return ResolverState(resolving=False)
-    problems = tuple(report["problems"])
     return ResolverState(
-        resolving=True, apps=report["apps"], vips=report["vips"], trouble=report["trouble"], problems=problems
+        resolving=True,
+        apps=report["apps"],
+        vips=report["vips"],
+        trouble=report["trouble"],
+        trouble_code=trouble_code(report),
+        problems=tuple(report["problems"]),
     )
 
 
@@ -88,12 +95,16 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
         return None
     standings = {name: status.standings.get(Role.NAMES) for name, status in statuses.items()}
     working = {name: state for name, state in standings.items() if isinstance(state, ResolverState) and state.resolving}
+    # A host's own trouble comes first: all of them lack Marathon while it is down.
+    troubled = [name for name, state in working.items() if state.trouble]
+    worst = min(troubled, key=lambda name: may_lack_marathon(working[name].trouble_code), default=None)
     return Resolvers(
         missing=tuple(name for name in statuses if name not in working),
         resolving=len(working),
         apps=max((state.apps for state in working.values()), default=0),
         vips=max((state.vips for state in working.values()), default=0),
-        trouble=next((f"{name}: {state.trouble}" for name, state in working.items() if state.trouble), ""),
+        trouble=f"{worst}: {working[worst].trouble}" if worst else "",
+        trouble_code=working[worst].trouble_code if worst else "",
         problems=tuple(dict.fromkeys(problem for state in working.values() for problem in state.problems)),
     )
 

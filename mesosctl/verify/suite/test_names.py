@@ -7,6 +7,7 @@ import time
 
 from testinfra.host import Host
 
+from mesosctl.marathon_model.names_trouble import may_lack_marathon, trouble_code
 from mesosctl.model import Role
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import running, starts_again, starts_with_host
@@ -19,11 +20,11 @@ _AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && ge
 def _trouble(host: Host) -> str:
     """After a restart of Marathon, the service needs a moment to find it again."""
     for _ in range(10):
-        trouble: str = json.loads(host.file("/run/mesos-names/status.json").content_string)["trouble"]
-        if "Marathon" not in trouble:
+        status = json.loads(host.file("/run/mesos-names/status.json").content_string)
+        if not may_lack_marathon(trouble_code(status)):
             break
         time.sleep(0.5)
-    return trouble
+    return str(status["trouble"])
 
 
 @check(Role.NAMES)
