@@ -73,6 +73,8 @@ class FailingInstances(msgspec.Struct, frozen=True, kw_only=True, rename="camel"
     """For `/v2/logs`, like `container`."""
     container: str | None = None
     out_of_memory: bool = False
+    ending: str = ""
+    """How it ended, for people: `exit status 1`, `out of memory (mem: 32)`, or else the agent's message."""
     in_a_row: int = 0
     """The most crashes of a single instance; 0 from releases that did not count them."""
     current: bool = True
@@ -182,7 +184,7 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     symptoms: tuple[Symptom, ...] | None = None
     """None from releases before 0.4, whose clients must observe them."""
     urls: tuple[AppUrl, ...] = ()
-    """Empty without an ingress, and from releases before 0.4."""
+    """Without an ingress, only those that labels ask for. Empty from releases before 0.4."""
 
     @property
     def hosts(self) -> tuple[str, ...]:
@@ -193,6 +195,8 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
             return self.waiting.hosts
         if self.status == AppStatus.UNHEALTHY and self.unhealthy:
             return self.unhealthy.hosts
+        if self.status == AppStatus.UNSERVED:
+            return next((url.hosts for url in self.urls if url.required and url.reason == self.cause), ())
         return ()
 
 

@@ -1,17 +1,22 @@
-"""Whether the ingress serves an app's URLs, as its hosts report it."""
+"""Whether the ingress serves an app's URLs: what its hosts report, and what Marathon concludes from that."""
 
 from __future__ import annotations
 
 from enum import StrEnum
+from typing import Annotated
 
 import msgspec
+from msgspec import Meta
+
+REPORT_SECONDS = 3.0
+"""An ingress host reports at least this often."""
 
 
 class UrlState(StrEnum):
     SERVED = "served"
     """By every ingress host, with the ready tasks of the present configuration."""
     PENDING = "pending"
-    """An ingress host has yet to catch up with a change. That ends within seconds, in one of the other states."""
+    """A change is on its way, and will end in one of the other states."""
     NOT_SERVED = "not-served"
     UNKNOWN = "unknown"
 
@@ -33,11 +38,15 @@ class UrlReason(StrEnum):
     OTHER_GROUP = "other-group"
     """No ingress host has its `HAPROXY_GROUP`. It may be meant for another load balancer."""
     # unknown
+    NO_INGRESS = "no-ingress"
     NO_REPORT = "no-report"
     """The ingress is older than 0.4, or has not reached this leader yet."""
     STALE_REPORT = "stale-report"
     # pending
     CATCHING_UP = "catching-up"
+    """An ingress host has yet to apply the last change, which takes about a second."""
+    OLD_TASKS = "old-tasks"
+    """So far, only tasks of a previous configuration are ready."""
 
 
 class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -62,3 +71,57 @@ class AppUrl(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Whether the app's labels ask for it, and the app is meant to run. Every port gets a service port unasked."""
     seconds: float = 0.0
     """How long it has not been served, as far as that is known."""
+
+
+class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
+    """Identifies the state of a route. Marathon sends it with the route, and a host returns it once it is applied."""
+
+    layout: str
+    """A digest of all but the tasks."""
+    tasks: str
+    """In a report, empty until the host has tried to connect to each of them."""
+    probed: bool = False
+    """Whether hosts try that. They leave alone a port that neither a label nor a health check refers to."""
+
+
+def route_key(app_id: str, port_index: int) -> str:
+    return f"{app_id}:{port_index}"
+
+
+_Text = Annotated[str, Meta(max_length=500)]
+_HostName = Annotated[str, Meta(pattern=r"\A[\w.:-]{1,253}\Z")]
+
+
+class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """Why a host does not serve a route, or a part of it."""
+
+    reason: _Text
+    """A `UrlReason`."""
+    message: _Text = ""
+    port: int | None = None
+    """Set if only the service port is concerned."""
+    task: str = ""
+    """Set if only this task is concerned."""
+
+
+class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """`POST /v2/ingress/reports`: what one ingress host serves."""
+
+    host: _HostName
+    address: _HostName
+    """At which clients reach it."""
+    hosts: Annotated[tuple[_HostName, ...], Meta(max_length=1000)] = ()
+    """All ingress hosts of the cluster, so that a silent one is noticed."""
+    http_port: int = 80
+    https_port: int | None = None
+    groups: tuple[_Text, ...] = ()
+    """Those that everybody may reach."""
+    service_ports: Annotated[tuple[tuple[int, int], ...], Meta(max_length=1000)] = ()
+    """The first and the last of each range."""
+    revisions: dict[str, RouteRevision] = {}
+    """By `route_key`, like `faults`."""
+    faults: dict[str, tuple[RouteFault, ...]] = {}
+    uncertified: frozenset[_Text] = frozenset()
+    """Host names for which it has no certificate, and will not order one."""
+    refusal: _Text = ""
+    """Why HAProxy does not take a new configuration."""

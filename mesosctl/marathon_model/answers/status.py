@@ -134,6 +134,8 @@ class WarningCode(StrEnum):
     INGRESS_LABEL = "ingress-label"
     """A `HAPROXY_` label has no effect."""
     NO_CERTIFICATE = "no-certificate"
+    TASKS_UNREACHABLE = "tasks-unreachable"
+    """An ingress host reaches only some of the tasks."""
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"
@@ -153,6 +155,14 @@ class AppVolume(_Answer, frozen=True, kw_only=True):
     """In MB."""
     host: str
     in_use: bool
+
+
+class InstanceUse(_Answer, frozen=True, kw_only=True):
+    """What an instance uses right now; None for what its agent does not measure."""
+
+    cpus: float | None = None
+    mem_bytes: int | None = None
+    disk_bytes: int | None = None
 
 
 class AppOverview(_Answer, frozen=True, kw_only=True):

@@ -8,10 +8,12 @@ import logging
 import socket
 from collections.abc import Callable
 from pathlib import Path
+from typing import NamedTuple
 
 import aiohttp
 import msgspec
 
+from mesosctl.marathon_model.answers.serving import RouteRevision, route_key
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.ingress.follower import MarathonFollower
 from mesosctl.runtime.ingress.haproxy import write_atomically
@@ -27,8 +29,23 @@ class _RoutesAnswer(msgspec.Struct):
     digest: str
     routes: list[msgspec.Raw] | None = None
     """None if nothing has changed."""
+    revisions: dict[str, RouteRevision] | None = None
+    """None from releases before 0.4."""
     problems: dict[str, list[str]] = {}
     blank: bool = False
+
+
+class FedRoutes(NamedTuple):
+    """One answer of Marathon."""
+
+    routes: list[IngressRoute]
+    """Their upstreams are those to use, with IP addresses."""
+    problems: dict[str, list[str]]
+    """By app."""
+    unresolved: dict[str, list[Upstream]]
+    """The upstreams whose agent has no address, by `route_key`."""
+    revisions: dict[str, RouteRevision] | None = None
+    """None unless they come from a Marathon that takes reports."""
 
 
 class RouteFeed(MarathonFollower):
@@ -38,9 +55,11 @@ class RouteFeed(MarathonFollower):
         self._changed = changed
         self._file = Path(settings().work_dir) / "routes.json"
         self._addresses: dict[str, str] = {}
-        self.routes = self._stored()
-        """Their upstreams are those to use, with IP addresses."""
-        self.problems: dict[str, list[str]] = {}
+        self.latest = FedRoutes(self._stored(), {}, {})
+
+    @property
+    def routes(self) -> list[IngressRoute]:
+        return self.latest.routes
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
         async with session.get(f"{url}/v2/ingress", params={"after": digest}, raise_for_status=True) as response:
@@ -53,7 +72,7 @@ class RouteFeed(MarathonFollower):
             self.trouble = _BLANK
             return answer.digest
         in_use = {upstream.task for route in self.routes for upstream in route.upstreams}
-        routes, resolved = [], dict[str, str]()
+        routes, resolved, unresolved = [], dict[str, str](), dict[str, list[Upstream]]()
         for raw in answer.routes:
             try:
                 route = msgspec.json.decode(raw, type=IngressRoute)
@@ -68,8 +87,9 @@ class RouteFeed(MarathonFollower):
                     upstreams.append(msgspec.structs.replace(upstream, host=address))
                 else:
                     answer.problems.setdefault(route.app, []).append(f"cannot resolve the agent {upstream.host}")
+                    unresolved.setdefault(route_key(route.app, route.index), []).append(upstream)
             routes.append(msgspec.structs.replace(route, upstreams=tuple(upstreams)))
-        self.routes, self.problems, self.trouble = routes, answer.problems, ""
+        self.latest, self.trouble = FedRoutes(routes, answer.problems, unresolved, answer.revisions), ""
         self._changed.set()
         try:
             self._file = Path(self._settings().work_dir) / self._file.name
@@ -103,5 +123,5 @@ class RouteFeed(MarathonFollower):
 
 def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
     """Without news of a task, it keeps its traffic; an unreachable one only if there is no other."""
-    known = [each for each in upstreams if each.state == "ready" or each.task in in_use]
-    return [each for each in known if each.state != "unreachable"] or known
+    known = [upstream for upstream in upstreams if upstream.state == "ready" or upstream.task in in_use]
+    return [upstream for upstream in known if upstream.state != "unreachable"] or known

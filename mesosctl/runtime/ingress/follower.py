@@ -7,7 +7,7 @@ import logging
 import ssl
 from base64 import b64encode
 from collections.abc import Callable
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import aiohttp
 import msgspec
@@ -26,6 +26,11 @@ class MarathonAccess(Protocol):
     def authorities(self) -> str: ...
 
 
+class MarathonConnection(NamedTuple):
+    session: aiohttp.ClientSession
+    url: str
+
+
 class MarathonFollower:
     def __init__(self, access: Callable[[], MarathonAccess], what: str, retry_seconds: float) -> None:
         self._access = access
@@ -33,6 +38,8 @@ class MarathonFollower:
         self._retry_seconds = retry_seconds
         self.trouble = "no answer from Marathon yet"
         """Why the last answer may be out of date."""
+        self.connection: MarathonConnection | None = None
+        """The one in use, while it is open."""
 
     async def follow(self) -> None:
         turn, digest = 0, ""
@@ -43,8 +50,12 @@ class MarathonFollower:
             try:
                 connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cadata=access.authorities or None))
                 async with aiohttp.ClientSession(connector=connector, headers=login, timeout=_TIMEOUT) as session:
-                    while access is self._access():
-                        digest = await self._poll(session, url, digest)
+                    self.connection = MarathonConnection(session, url)
+                    try:
+                        while access is self._access():
+                            digest = await self._poll(session, url, digest)
+                    finally:
+                        self.connection = None
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
                 reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
                 trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"

@@ -15,6 +15,8 @@ from typing import Protocol
 START_SECONDS = 60
 STOP_SECONDS = 20
 """How long open connections may take at a shutdown."""
+_DOWN_SERVER = re.compile(r"(?m)^\d+ (\S+) \d+ (\S+) \S+ 0 ")
+"""A line of `show servers state`: the backend's id and name, the server's id, name and address, and its state."""
 
 
 class HaproxyError(Exception):
@@ -91,6 +93,11 @@ class Haproxy:
                 errors = [line for line in lines if line and not re.search("changed|no need to change", line)]
                 if errors and worker == workers[0]:
                     raise HaproxyError(f"HAProxy's runtime API: {errors[0]}")
+
+    async def failed_servers(self) -> set[tuple[str, str]]:
+        """The servers that are down, as backend and name. Those of free slots are too."""
+        table = await self._ask("@1 show servers state") or ""
+        return set(_DOWN_SERVER.findall(table))
 
     async def stop(self) -> None:
         """Stop accepting connections, and let the open ones finish."""

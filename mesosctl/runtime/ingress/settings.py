@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from pathlib import Path
 
 import msgspec
@@ -68,6 +69,27 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     def allows(self, port: int) -> bool:
         own = ((self.http_port, self.http_port), (self.https_port, self.https_port))
         return _within(port, self.service_ports) and not _within(port, (*self.reserved_ports, *own))
+
+
+class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
+    """`identity.json`, next to the settings. It is a file of its own because earlier releases refuse new settings."""
+
+    name: str
+    address: str
+    """At which clients reach this host."""
+    hosts: tuple[str, ...] = ()
+    """The names of all ingress hosts."""
+
+
+def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:
+    """Raises OSError and MsgspecError."""
+    try:
+        return msgspec.json.decode(settings_file.with_name("identity.json").read_bytes(), type=IngressIdentity)
+    except FileNotFoundError:
+        login_name = settings.login.partition(":")[0]
+        name = login_name.partition("@")[2] or socket.gethostname()
+        specific = (address for address in settings.addresses if address not in ("0.0.0.0", "::"))
+        return IngressIdentity(name=name, address=next(specific, name))
 
 
 def _within(port: int, ranges: tuple[tuple[int, int], ...]) -> bool:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
 from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -18,7 +19,17 @@ from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
 from mesosctl.text import plural, printable
 
+PORT_IN_USE = "service-port-in-use"
 _SHOWN_PROBLEMS = 3
+
+
+@frozen(kw_only=True)
+class BusyPort:
+    """An app's service port, which another program has on an ingress host."""
+
+    app: str
+    port: int
+    program: str
 
 
 @frozen(kw_only=True)
@@ -30,6 +41,7 @@ class IngressState:
     """Why its routes may be out of date."""
     problems: tuple[str, ...] = ()
     """Those of single apps."""
+    busy_ports: tuple[BusyPort, ...] = ()
     acme: tuple[AcmeCertificate, ...] = ()
 
     @property
@@ -88,8 +100,20 @@ def read(answer: PrintedValues) -> IngressState:
         tasks=report["tasks"],
         trouble=report["trouble"],
         problems=tuple(report["problems"]),
-        acme=tuple(AcmeCertificate(**each) for each in report.get("acme", ())),
+        busy_ports=tuple(BusyPort(**port) for port in report.get("busy_ports", ())),
+        acme=tuple(AcmeCertificate(**certificate) for certificate in report.get("acme", ())),
     )
+
+
+def failures(state: IngressState) -> Iterator[HostFailure]:
+    """A port that another program has is the host's fault: the app's definition is right."""
+    for busy in state.busy_ports[:_SHOWN_PROBLEMS]:
+        yield HostFailure(
+            cause=PORT_IN_USE,
+            message=printable(f"{busy.program} listens at port {busy.port}, and gets the clients of {busy.app}"),
+            fix="stop that program, and the ingress takes the port within a second; or give the app another port",
+        )
+    yield from acme.failures(state.acme)
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
@@ -141,7 +165,7 @@ COMPONENT = Component(
         ask=ask,
         read=read,
         judge=judge,
-        problems=lambda state: acme.failures(state.acme),
+        problems=failures,
     ),
     refusals=service.refusals,
 )

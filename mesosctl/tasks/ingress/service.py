@@ -31,6 +31,7 @@ SERVICE = "mesos-ingress"
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
 FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, STATUS_FILE = f"{FOLDER}/settings.json", f"{RUN_DIR}/status.json"
+IDENTITY_FILE = f"{FOLDER}/identity.json"
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 _OLDEST = {"debian": 12, "ubuntu": 22, "redhat": 9}
 """The first releases with HAProxy 2.4."""
@@ -49,6 +50,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         removed = ServiceRemoved(name=SERVICE, manager=facts.init)
         return [removed, *(FileReverted(path=path) for path in (UNIT, *written_files(facts)))]
     chains, data_dir = certificates(cluster, host), cluster.settings(Ingress).data_dir
+    identity = File(path=IDENTITY_FILE, content=_identity(cluster, host), mode="0600")
     files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
     unit = IngressUnit(cluster.name, f"{CURRENT}/libexec/mesos/{SERVICE}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
@@ -57,7 +59,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
         *(File(path=path, content=content, mode="0600", secret=True) for path, content in files.items()),
-        *(FileReverted(path=path) for path in written_files(facts) if path not in files),
+        identity,
+        *(FileReverted(path=path) for path in written_files(facts) if path not in (*files, IDENTITY_FILE)),
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=ready, member=f"! {{ {ready}; }} || echo serving", start=False),
     ]
@@ -120,6 +123,12 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     if declared.acme:
         document["acme"] = acme.settings(cluster, host, declared.acme, chains[: len(declared.certificates)])
     return json.dumps(document, indent=2) + "\n"
+
+
+def _identity(cluster: Cluster, host: Host) -> str:
+    """What the host tells Marathon about itself and its peers."""
+    hosts = [peer.name for peer in cluster.with_role(Role.INGRESS)]
+    return json.dumps({"name": host.name, "address": host.address, "hosts": hosts}, indent=2) + "\n"
 
 
 def _login(cluster: Cluster, host: Host) -> str:

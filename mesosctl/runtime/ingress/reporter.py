@@ -1,0 +1,56 @@
+"""Tells Marathon what this host serves: at once after a change, and regularly as a sign of life."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import logging
+
+import aiohttp
+import msgspec
+
+from mesosctl.marathon_model.answers.serving import REPORT_SECONDS, IngressReport
+from mesosctl.runtime.ingress.follower import MarathonFollower
+
+log = logging.getLogger(__name__)
+
+_PAUSE_SECONDS = 0.1
+_TIMEOUT = aiohttp.ClientTimeout(total=REPORT_SECONDS)
+
+
+class IngressReporter:
+    """Uses the connection of a follower, which has found a Marathon that answers."""
+
+    def __init__(self, follower: MarathonFollower) -> None:
+        self._follower = follower
+        self._report: IngressReport | None = None
+        self._changed = asyncio.Event()
+        self._failure = ""
+
+    def offer(self, report: IngressReport | None) -> None:
+        """None if there is nothing to say: an older Marathon takes no reports."""
+        if report != self._report:
+            self._report = report
+            self._changed.set()
+
+    async def run(self) -> None:
+        while True:
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), REPORT_SECONDS)
+            self._changed.clear()
+            if self._report and (connection := self._follower.connection):
+                failure = await _send(connection.session, connection.url, self._report)
+                if failure and failure != self._failure:
+                    log.warning("cannot report to Marathon at %s: %s", connection.url, failure)
+                self._failure = failure
+            await asyncio.sleep(_PAUSE_SECONDS)
+
+
+async def _send(session: aiohttp.ClientSession, url: str, report: IngressReport) -> str:
+    """Returns why it has failed, or ""."""
+    body, headers = msgspec.json.encode(report), {"Content-Type": "application/json"}
+    try:
+        async with session.post(f"{url}/v2/ingress/reports", data=body, headers=headers, timeout=_TIMEOUT) as answer:
+            return "" if answer.ok else f"status {answer.status}"
+    except (aiohttp.ClientError, OSError) as error:
+        return str(error) or "no answer in time"
