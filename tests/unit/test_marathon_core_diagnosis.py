@@ -7,8 +7,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.app_diagnosis import AppDiagnosis, app_diagnosis
-from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS, STUCK_SECONDS, Diagnosis
+from mesosctl.marathon_model import version_text
+from mesosctl.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.marathon_model.answers.release import PATIENCE, release_failure
+from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -179,14 +181,89 @@ def test_a_release_is_stuck_after_three_crashes_in_a_row() -> None:
     assert progress(world)[2] == f"{numbers}; crashed 3 times in 36 s, exit status 3"
 
 
-def test_a_release_is_stuck_after_three_failed_checks_even_if_they_kill_nothing() -> None:
+def failure(world: World, **options: Any) -> str:
+    failed = release_failure(diagnosis(world).symptoms or (), **options)
+    return failed.message if failed else ""
+
+
+def test_a_release_is_stuck_once_a_check_has_failed_beyond_the_patience_even_if_it_kills_nothing() -> None:
     world = World()
     world.put(APP | {"healthChecks": [CHECK | {"maxConsecutiveFailures": 0}]})
     launch(world)
-    for stuck in (False, False, True):
+    for stuck in (False, False, False, True):
         world.clock.advance(5)
         world.answer(503)
         assert progress(world)[:2] == ("health-check", stuck)
+    assert failure(world) == "is not healthy after 20 s: the health check fails on a1: HTTP status 503"
+    assert failure(world, patience=60) == failure(world, grace=300) == ""
+
+
+@pytest.mark.parametrize(("grace", "seconds"), [(300, 20), (100, 120)])
+def test_only_a_grace_period_other_than_the_default_extends_the_patience(grace: int, seconds: int) -> None:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK | {"gracePeriodSeconds": grace}]})
+    launch(world)
+    world.clock.advance(seconds - 1)
+    assert not failure(world)
+    world.clock.advance(1)
+    assert failure(world) == f"is not healthy after {seconds} s: no health check has passed on a1"
+
+
+def test_one_failed_check_of_an_old_instance_is_no_failure() -> None:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK]})
+    launch(world)
+    for status in (*[200] * 20, 503):
+        world.clock.advance(5)
+        world.answer(status)
+    assert (told(world)[0], failure(world)) == ("unhealthy", "")
+
+
+def test_a_restart_after_three_crashes_is_judged_by_its_own_instances() -> None:
+    world = crash_loop(3)
+    assert failure(world) == "keeps failing: crashed 3 times in 50 s, exit status 3"
+    world.clock.advance(1)
+    world.marathon.update_root(lambda root: root, restart=["/a"], force=True)
+    world.clock.advance(0)
+    for _ in range(3):
+        assert not failure(world)
+        crash(world, launch(world), "Command exited with status 4")
+        world.clock.advance(12)
+    assert failure(world) == "keeps failing: crashed 3 times in 36 s, exit status 4"
+
+
+def test_crashes_before_a_release_count_only_if_they_continue() -> None:
+    world = crash_loop(3)
+    world.clock.advance(12)
+    since = version_text(world.clock.now())
+    assert not failure(world, since=since)
+    crash(world, launch(world))
+    assert failure(world, since=since)
+
+
+@pytest.mark.parametrize(
+    "message",
+    [
+        "Memory limit exceeded: Requested: 42MB Maximum Used: 42MB",
+        "Memory limit exceeded: Requested: 42MB; container exited with status 137",
+    ],
+)
+def test_a_kill_for_lack_of_memory_is_named_in_the_diagnosis_and_the_history(message: str) -> None:
+    world = World()
+    world.put(APP)
+    reason = TaskStatus.Reason.REASON_CONTAINER_LIMITATION_MEMORY
+    world.status(launch(world), TaskState.TASK_FAILED, reason=reason, message=message)
+    assert told(world)[2] == "crashed once, out of memory (mem: 10), next start in 12 s"
+    (incident,) = world.marathon.history.of("/a").incidents
+    assert incident.message == "instance crashed on a1, out of memory (mem: 10)"
+
+
+def test_a_diagnosis_of_the_previous_release_decodes() -> None:
+    failing = {"instances": 1, "crashes": 3, "nextStartSeconds": None, "exitStatus": 1, "host": "a1", "inARow": 3}
+    counts = {"desired": 1, "running": 0, "healthy": None, "old": 0}
+    sent = {"id": "/a", "kind": "app", "status": "failing", "instances": counts, "failing": failing}
+    decoded = msgspec.convert(sent, Diagnosis)
+    assert (decoded.hosts, decoded.symptoms, decoded.urls) == (("a1",), None, ())
 
 
 def test_a_release_that_cannot_be_placed_is_stuck_unless_room_is_being_made() -> None:
@@ -195,10 +272,28 @@ def test_a_release_that_cannot_be_placed_is_stuck_unless_room_is_being_made() ->
     old = launch(world)
     world.put({"id": "a", "cmd": "new", "upgradeStrategy": {"minimumHealthCapacity": 0}})
     world.offer(resources="cpus:0.5;mem:1024;ports:[31000-31009]")
-    world.clock.advance(STUCK_SECONDS)
+    world.clock.advance(PATIENCE)
     assert progress(world)[:2] == ("placement", False)
     world.status(old, TaskState.TASK_KILLED)
+    world.clock.advance(PATIENCE - 1)
+    assert progress(world)[:2] == ("placement", False)
+    world.clock.advance(1)
     assert progress(world) == ("placement", True, "0 of 1 instances running; needs 1 CPU; the largest offer has 0.5")
+
+
+def test_an_app_that_cannot_be_placed_waits_while_another_of_its_release_moves() -> None:
+    world = World()
+    world.put(APP, APP | {"id": "b", "mem": 10**6})
+    (task,) = world.offer()
+
+    def is_stuck() -> bool:
+        world.clock.advance(PATIENCE)
+        deploying = world.marathon.diagnoses()[1].deploying
+        return bool(deploying and deploying.stuck)
+
+    assert not is_stuck()
+    world.status(task.task_id.value)
+    assert is_stuck()
 
 
 def test_a_deployment_names_the_dependency_that_it_waits_for() -> None:
@@ -242,14 +337,8 @@ def test_an_instance_with_a_volume_names_its_agent() -> None:
     assert told(site) == ("waiting", "volume", "its volume is on a4, which is unreachable")
     site.status(task, TaskState.TASK_KILLED)
     site.offer("a1")
-    assert app_diagnosis(msgspec.to_builtins(diagnosis(site))) == AppDiagnosis(
-        id="/db",
-        status="waiting",
-        cause="volume",
-        message="its volume is on a4, which does not offer it",
-        desired=1,
-        hosts=("a4",),
-    )
+    assert told(site) == ("waiting", "volume", "its volume is on a4, which does not offer it")
+    assert diagnosis(site).hosts == ("a4",)
 
 
 def test_an_unhealthy_app_has_the_last_error_also_after_it_was_killed() -> None:

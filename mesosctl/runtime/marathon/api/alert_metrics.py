@@ -9,9 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from mesosctl.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
+from mesosctl.marathon_model.answers.release import CRASHES
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.runtime.http.prometheus import Exposition
-from mesosctl.runtime.marathon.core.diagnosis import STUCK_FAILURES, AppStatus, Diagnosis
 from mesosctl.runtime.marathon.jobs.structs import JobState, Run
 
 SHOWN_SECONDS = 60
@@ -38,17 +39,18 @@ class AlertCondition(NamedTuple):
 
 def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     failing, progress, counts = diagnosis.failing, diagnosis.deploying, diagnosis.instances
-    crash = failing and (failing.error if failing.exit_status is None else f"exit status {failing.exit_status}")
-    cause = f"tasks fail: {crash}" if diagnosis.status is AppStatus.FAILING else diagnosis.message
-    if failing and failing.in_a_row >= STUCK_FAILURES:
-        yield AlertCondition("crash.looping", crash or "")
+    cause = diagnosis.message
+    if failing and diagnosis.status == AppStatus.FAILING:
+        cause = f"tasks fail: {failing.ending}"
+    if failing and failing.in_a_row >= CRASHES:
+        yield AlertCondition("crash.looping", failing.ending)
     if progress:
         yield AlertCondition("deploying")
-        is_stalled = progress.seconds >= STALLED_SECONDS and not progress.ready and progress.waits_for != "other-apps"
+        has_its_turn = progress.waits_for != WaitsFor.OTHER_APPS
+        is_stalled = has_its_turn and progress.seconds >= STALLED_SECONDS and not progress.ready
         if progress.stuck or is_stalled:
-            yield AlertCondition(
-                "deploying.stuck", cause if progress.waits_for == "crashes" and cause else progress.reason
-            )
+            is_crashing = progress.waits_for == WaitsFor.CRASHES
+            yield AlertCondition("deploying.stuck", cause if is_crashing and cause else progress.reason)
         return
     available = (counts.running if counts.healthy is None else counts.healthy) + counts.old
     if available < counts.desired:
@@ -71,7 +73,7 @@ def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition
 def _failing_run(state: JobState, now: float) -> Run | None:
     """With the policy ON_FAILURE a run may never end, so repeated failures of its tasks count too."""
     for run in state.active:
-        if sum(task.ended for task in run.tasks) >= STUCK_FAILURES:
+        if sum(task.ended for task in run.tasks) >= CRASHES:
             return run
     for index, run in enumerate(state.finished):
         if not run.succeeded and (index == 0 or 0 <= now - (run.finished_at or 0) < SHOWN_SECONDS):

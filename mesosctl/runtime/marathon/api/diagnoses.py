@@ -6,8 +6,8 @@ from __future__ import annotations
 from aiohttp import web
 
 from mesosctl.marathon_model import ValidationError, Violation, absolute
+from mesosctl.marathon_model.answers.diagnosis import AppStatus, DiagnosesAnswer
 from mesosctl.runtime.marathon.api.context import Context, answer
-from mesosctl.runtime.marathon.core.diagnosis import AppStatus
 
 
 class Diagnoses:
@@ -24,5 +24,5 @@ class Diagnoses:
         marathon = self._context.marathon
         ids = set(map(absolute, request.query.getall("id", ()))) or marathon.specs.keys()
         diagnoses = [marathon.diagnosis(marathon.specs[id]) for id in sorted(ids) if id in marathon.specs]
-        chosen = [each for each in diagnoses if each.status in selected]
-        return answer(request, {"diagnoses": chosen, "masterConnected": marathon.has_master})
+        chosen = tuple(diagnosis for diagnosis in diagnoses if diagnosis.status in selected)
+        return answer(request, DiagnosesAnswer(chosen, marathon.has_master))

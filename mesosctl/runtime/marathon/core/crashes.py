@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from mesosctl.marathon_model import RunSpec, config_version
+from mesosctl.marathon_model import Pod, RunSpec, config_version
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.history import EventKind, Histories, task_places
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -68,6 +68,7 @@ class Crashes:
             task=next(place for place in task_places(instance) if place.task_id == task.id),
             lasted=lasted,
             configuration=configuration,
+            exceeded_mem=_exceeded_mem(instance.app, task),
         )
         event = EventKind.UNHEALTHY if kind is CrashKind.UNHEALTHY else EventKind.CRASHED
         self._history.incident(instance, event, _describe(series), task, exit_status=series.exit_status)
@@ -93,17 +94,36 @@ class Crashes:
         return series if self._instances.age(instance.task) < settled else None
 
 
+def verb(series: CrashSeries) -> str:
+    """What happened at the last crash."""
+    if series.kind is CrashKind.NOT_LAUNCHED:
+        return "failed to launch"
+    if series.kind is CrashKind.UNHEALTHY:
+        return "killed as unhealthy"
+    return "exited" if series.exit_status == 0 else "crashed"
+
+
+def ending(series: CrashSeries) -> str:
+    """Why it happened. The exit status of a task that ran out of memory would only say that it was killed."""
+    if series.exceeded_mem is not None:
+        return f"out of memory (mem: {series.exceeded_mem:.10g})"
+    if series.exit_status is not None:
+        return f"exit status {series.exit_status}"
+    return series.message
+
+
 def _describe(series: CrashSeries) -> str:
     subject = f"container {series.task.container}" if series.task.container else "instance"
-    if series.exit_status is not None:
-        verb = "crashed" if series.exit_status else "exited"
-        return f"{subject} {verb} on {series.task.host}, exit status {series.exit_status}"
-    verb = {
-        CrashKind.EXITED: "crashed",
-        CrashKind.NOT_LAUNCHED: "failed to launch",
-        CrashKind.UNHEALTHY: "killed as unhealthy",
-    }[series.kind]
-    return f"{subject} {verb} on {series.task.host}: {series.message}"
+    separator = ":" if ending(series) == series.message else ","
+    return f"{subject} {verb(series)} on {series.task.host}{separator} {ending(series)}"
+
+
+def _exceeded_mem(app: RunSpec, task: InstanceTask) -> float | None:
+    if task.status is None or task.status.reason is not _Reason.REASON_CONTAINER_LIMITATION_MEMORY:
+        return None
+    if isinstance(app, Pod):
+        return next(container.resources.mem for container in app.containers if container.name == task.container)
+    return app.mem
 
 
 def _kind(task: InstanceTask, status: TaskStatus) -> CrashKind | None:

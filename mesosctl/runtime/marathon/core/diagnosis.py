@@ -1,142 +1,60 @@
-"""The status of an app or a pod, and its cause. Computed here alone: commands, pages and metrics only show it.
-
-The structs are the JSON that clients read (docs/health.md). Of several troubles the first of failing, waiting and
-unhealthy gives the status; the details of the others are there as well.
-"""
+"""The status of an app or a pod, and its cause. Computed here alone: commands, pages and metrics only show it."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from enum import StrEnum
 from typing import NamedTuple
 
 import msgspec
 
 from mesosctl.marathon_model import Pod, RunSpec, config_version, seconds, version_text
+from mesosctl.marathon_model.answers.diagnosis import (
+    AppStatus,
+    DeploymentProgress,
+    Diagnosis,
+    FailingInstances,
+    InstanceCounts,
+    UnhealthyInstances,
+    WaitingInstances,
+    WaitsFor,
+)
+from mesosctl.marathon_model.answers.release import release_failure
+from mesosctl.marathon_model.answers.serving import AppUrl
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.marathon.core.crashes import Crashes
+from mesosctl.runtime.marathon.core.crashes import Crashes, ending, verb
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import ConstraintMatch, Obstacle, Shortage, obstacle
-from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, Goal, Instance
+from mesosctl.runtime.marathon.core.obstacles import Obstacle, obstacle
+from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
+from mesosctl.runtime.marathon.core.symptoms import LACK_OF_ROOM, Symptoms, describe_unserved, unserved
 
 OFFER_SECONDS = 10.0
 """An instance that has seen no offer for this long is waiting; before, it is merely starting."""
-STUCK_FAILURES = 3
-"""A deployment is stuck once a new instance has crashed, or failed a health check, this often in a row."""
-STUCK_SECONDS = 15.0
-"""It is also stuck once no instance could be placed for this long, and none is about to make room."""
+_replace = msgspec.structs.replace
 
 
-class AppStatus(StrEnum):
-    RUNNING = "running"
-    STARTING = "starting"
-    DEPLOYING = "deploying"
-    SUSPENDED = "suspended"
-    FAILING = "failing"
-    WAITING = "waiting"
-    UNHEALTHY = "unhealthy"
-
-
-class InstanceCounts(msgspec.Struct, frozen=True):
-    """`running` and `healthy` count the present configuration only."""
-
-    desired: int
-    running: int
-    healthy: int | None
-    """None without health checks."""
-    old: int
-
-
-class FailingInstances(msgspec.Struct, frozen=True, rename="camel"):
-    instances: int
-    crashes: int
-    seconds: int
-    """Since the first of these crashes."""
-    next_start_seconds: int | None
-    """None if no instance waits for its backoff."""
-    exit_status: int | None
-    """This and the following describe the last crash."""
-    error: str
-    at: str
-    task_id: str
-    host: str
-    agent_id: str
-    instance: str
-    """For `/v2/logs`, like `container`."""
-    container: str | None
-    in_a_row: int
-    """The most crashes of a single instance."""
-    current: bool
-    """Whether the present configuration crashes, and not only an old one."""
-
-
-class WaitingInstances(msgspec.Struct, frozen=True, rename="camel"):
-    instances: int
-    seconds: int
-    agents: int = 0
-    """Agents whose last offer was declined."""
-    hosts: tuple[str, ...] = ()
-    """The agents that instances are bound to: by a volume, or by a task that is unreachable."""
-    constraints: tuple[ConstraintMatch, ...] = ()
-    shortages: tuple[Shortage, ...] = ()
-
-
-class UnhealthyInstances(msgspec.Struct, frozen=True, rename="camel"):
-    instances: int
-    hosts: tuple[str, ...]
-    error: str
-    """The last error of the check that fails for `task_id`."""
-    task_id: str
-
-
-class DeploymentProgress(msgspec.Struct, frozen=True, rename="camel"):
-    """The app's part in a deployment."""
-
-    id: str
-    version: str
-    previous_version: str | None
-    seconds: int
-    new: int
-    """Launched instances of the present configuration."""
-    ready: int
-    """Those of them that run, and have passed their health and readiness checks."""
-    old: int
-    old_healthy: int
-    """Old instances that run, and are not known to be unhealthy."""
-    waits_for: str
-    """`crashes`, `placement`, `other-apps`, `launch`, `health-check`, `readiness-check` or `shutdown`."""
-    stuck: bool
-    """Whether it is unlikely to finish without help."""
-    reason: str
-    """`waits_for`, for people."""
-    message: str
-    """The numbers and the reason."""
-
-
-class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
-    id: str
-    kind: str
-    """`app` or `pod`."""
+class _Cause(NamedTuple):
     status: AppStatus
-    instances: InstanceCounts
     cause: str = ""
-    """For programs; empty unless the status is failing, waiting or unhealthy."""
     message: str = ""
-    """The cause, for people."""
-    failing: FailingInstances | None = None
-    waiting: WaitingInstances | None = None
-    unhealthy: UnhealthyInstances | None = None
-    deploying: DeploymentProgress | None = None
 
 
-class _Trouble(NamedTuple):
-    status: AppStatus
-    cause: str
-    message: str
-    details: FailingInstances | WaitingInstances | UnhealthyInstances
+class _Failing(NamedTuple):
+    cause: _Cause
+    details: FailingInstances
+
+
+class _Waiting(NamedTuple):
+    obstacle: Obstacle
+    details: WaitingInstances
+
+
+class _NextStep(NamedTuple):
+    waits_for: WaitsFor
+    reason: str
+    health_error: str = ""
 
 
 class Diagnoser:
@@ -159,89 +77,112 @@ class Diagnoser:
         self._crashes = crashes
         self._definition = definition
         self._ready = ready
+        self._symptoms = Symptoms(clock, instances, health, definition, ready)
 
-    def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool) -> Diagnosis:
-        active = [each for each in self._instances.of_app(app.id) if each.goal is Goal.RUNNING]
+    def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...]) -> Diagnosis:
+        active = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.RUNNING]
         counts = self._counts(app, active)
-        failing, waiting = self._failing(app, active), self._waiting(app, active, counts, connected)
-        troubles = [failing, waiting, self._unhealthy(active)]
-        if failing and waiting and all(each.task is None for each in active):
-            troubles = [waiting, failing]  # the backoff is over, and nothing runs that could crash
-        diagnosis = Diagnosis(app.id, "pod" if isinstance(app, Pod) else "app", _calm(counts, bool(turn)), counts)
-        for trouble in filter(None, reversed(troubles)):
-            details = {trouble.status.value: trouble.details}
-            diagnosis = msgspec.structs.replace(
-                diagnosis, status=trouble.status, cause=trouble.cause, message=trouble.message, **details
-            )
-        if turn:
-            progress = self._progress(app, turn, active, failing, waiting)
-            diagnosis = msgspec.structs.replace(diagnosis, deploying=progress)
-        return diagnosis
+        failing = self._failing(app, active)
+        waiting = self._waiting(app, active, counts, connected)
+        unhealthy = self._unhealthy(active)
+
+        # Once the backoff is over and nothing runs that could crash, earlier crashes are not what holds the app up.
+        if failing and not (waiting and all(instance.task is None for instance in active)):
+            cause = failing.cause
+        elif waiting:
+            cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
+        elif unhealthy:
+            message = _with_error(f"the health check fails on {_names(unhealthy.hosts)}", unhealthy.error)
+            cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
+        else:
+            cause = _without_trouble(counts, urls, is_deploying=bool(turn))
+
+        diagnosis = Diagnosis(
+            id=app.id,
+            kind="pod" if isinstance(app, Pod) else "app",
+            status=cause.status,
+            instances=counts,
+            cause=cause.cause,
+            message=cause.message,
+            failing=failing.details if failing else None,
+            waiting=waiting.details if waiting else None,
+            unhealthy=unhealthy,
+            urls=urls,
+        )
+        symptoms = self._symptoms.of(app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected)
+        if turn is None:
+            return _replace(diagnosis, symptoms=symptoms)
+        is_stuck = release_failure(symptoms, since=turn.deployment.version) is not None
+        progress = self._progress(app, turn, active, failing, waiting)
+        return _replace(diagnosis, symptoms=symptoms, deploying=_replace(progress, stuck=is_stuck))
 
     def _progress(
         self,
         app: RunSpec,
         turn: AppTurn,
         active: Sequence[Instance],
-        failing: _Trouble | None,
-        waiting: _Trouble | None,
+        failing: _Failing | None,
+        waiting: _Waiting | None,
     ) -> DeploymentProgress:
-        launched = [each for each in active if each.task]
-        new = [each for each in launched if config_version(each.app) == config_version(app)]
-        old = [each for each in launched if config_version(each.app) != config_version(app)]
-        pending = [each for each in new if not self._ready(each)]
-        leaving = sum(each.goal is not Goal.RUNNING and bool(each.task) for each in self._instances.of_app(app.id))
-        stuck = False
+        launched = [instance for instance in active if instance.task]
+        new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
+        old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
+        pending = [instance for instance in new if not self._ready(instance)]
         if turn.waits_for:
-            waits_for, reason = "other-apps", f"waiting for {_names(sorted(turn.waits_for))}"
-        elif failing and isinstance(crashes := failing.details, FailingInstances) and crashes.current:
-            waits_for, reason, stuck = "crashes", failing.message, crashes.in_a_row >= STUCK_FAILURES
+            step = _NextStep(WaitsFor.OTHER_APPS, f"waiting for {_names(sorted(turn.waits_for))}")
+        elif failing and failing.details.current:
+            step = _NextStep(WaitsFor.CRASHES, failing.cause.message)
         elif waiting:
-            waits_for, reason = "placement", waiting.message
-            in_motion = leaving or (old and pending) or waiting.cause == "no-master"
-            stuck = not in_motion and (self._launcher.seconds_ready(app.id) or 0) >= STUCK_SECONDS
+            step = _NextStep(WaitsFor.PLACEMENT, waiting.obstacle.message)
         else:
-            waits_for, reason = self._next_step(pending, leaving)
-            results = (result for each in pending for result in self._health.results(each) if result)
-            stuck = any(result.consecutive_failures >= STUCK_FAILURES for result in results)
-        ready = len(new) - len(pending)
-        serving = sum(each.condition is Condition.RUNNING and self._health.healthy(each) is not False for each in old)
-        numbers = f"{ready} of {app.instances} {'new ' * bool(old)}instances {'healthy' if app.checked else 'running'}"
+            step = self._next_step(app, pending)
+
+        ready, serving = len(new) - len(pending), sum(map(self._is_serving, old))
+        goal = "healthy" if app.checked else "running"
+        numbers = f"{ready} of {app.instances} instances {goal}"
+        if old:
+            numbers = f"{ready} of {app.instances} new instances {goal}, {serving} old still serving"
         return DeploymentProgress(
             id=turn.deployment.id,
             version=turn.deployment.version,
             previous_version=turn.previous_version,
-            seconds=max(0, round(self._clock.now() - seconds(turn.deployment.version))),
+            seconds=self._seconds_since(seconds(turn.deployment.version)),
             new=len(new),
             ready=ready,
             old=len(old),
             old_healthy=serving,
-            waits_for=waits_for,
-            stuck=stuck,
-            reason=reason,
-            message=f"{numbers}{f', {serving} old still serving' if old else ''}; {reason}",
+            waits_for=step.waits_for,
+            health_error=step.health_error,
+            reason=step.reason,
+            message=f"{numbers}; {step.reason}",
         )
 
-    def _next_step(self, pending: Sequence[Instance], leaving: int) -> tuple[str, str]:
+    def _is_serving(self, instance: Instance) -> bool:
+        return instance.condition is Condition.RUNNING and self._health.healthy(instance) is not False
+
+    def _next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
         """What a deployment without trouble waits for. `pending`: new instances that are not ready."""
-        running = [each for each in pending if each.condition is Condition.RUNNING]
-        if unchecked := [each for each in running if each.app.checked and not self._health.healthy(each)]:
-            error = next(filter(None, map(self._health.last_error, unchecked)), "")
-            return "health-check", "waiting for the health check" + (f": {error}" if error else "")
+        running = [instance for instance in pending if instance.condition is Condition.RUNNING]
+        if unproven := [instance for instance in running if app.checked and not self._health.healthy(instance)]:
+            error = next(filter(None, map(self._health.last_error, unproven)), "")
+            return _NextStep(WaitsFor.HEALTH_CHECK, _with_error("waiting for the health check", error), error)
         if running:
-            return "readiness-check", "waiting for the readiness check"
+            return _NextStep(WaitsFor.READINESS_CHECK, "waiting for the readiness check")
+        instances = self._instances.of_app(app.id)
+        leaving = sum(instance.goal is not Goal.RUNNING for instance in instances if instance.task)
         if leaving and not pending:
-            return "shutdown", f"waiting for {leaving} instance{'s' * (leaving != 1)} to stop"
-        return "launch", "waiting for instances to start"
+            noun = "instance" if leaving == 1 else "instances"
+            return _NextStep(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
+        return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
-        launched = [each for each in active if each.task]
-        present = [each for each in launched if config_version(each.app) == config_version(app)]
-        running = [each for each in present if each.condition is Condition.RUNNING]
-        healthy = sum(self._health.healthy(each) is True for each in running) if app.checked else None
+        launched = [instance for instance in active if instance.task]
+        present = [instance for instance in launched if config_version(instance.app) == config_version(app)]
+        running = [instance for instance in present if instance.condition is Condition.RUNNING]
+        healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
         return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(present))
 
-    def _failing(self, present: RunSpec, active: Sequence[Instance]) -> _Trouble | None:
+    def _failing(self, present: RunSpec, active: Sequence[Instance]) -> _Failing | None:
         loops, delay = [], 0.0
         for instance in active:
             app = instance.app if instance.task else self._definition(instance)
@@ -253,18 +194,8 @@ class Diagnoser:
         current = [series for series in loops if series.configuration == config_version(present)]
         loops = current or loops
         last, crashes = max(loops, key=lambda series: series.at), sum(series.crashes for series in loops)
-        elapsed = max(0, round(self._clock.now() - min(series.first_at for series in loops)))
+        elapsed = self._seconds_since(min(series.first_at for series in loops))
         next_start = max(1, round(delay)) if delay else None
-        often = "once" if crashes == 1 else f"{crashes} times in {duration(elapsed)}"
-        message = {
-            CrashKind.EXITED: f"crashed {often}, {last.message}",
-            CrashKind.NOT_LAUNCHED: f"failed to launch {often}, last on {last.task.host}: {last.message}",
-            CrashKind.UNHEALTHY: f"killed as unhealthy {often}, last on {last.task.host}: {last.message}",
-        }[last.kind]
-        if last.exit_status is not None:
-            message = f"{'crashed' if last.exit_status else 'exited'} {often}, exit status {last.exit_status}"
-        if next_start:
-            message += f", next start in {duration(next_start)}"
         details = FailingInstances(
             instances=len(loops),
             crashes=crashes,
@@ -278,72 +209,100 @@ class Diagnoser:
             agent_id=last.task.agent_id,
             instance=last.task.instance,
             container=last.task.container,
+            out_of_memory=last.exceeded_mem is not None,
+            ending=ending(last),
             in_a_row=max(series.crashes for series in loops),
             current=bool(current),
+            reason=_describe_crashes(last, crashes, elapsed),
         )
-        return _Trouble(AppStatus.FAILING, last.kind.value, message, details)
+        message = f"{details.reason}, next start in {duration(next_start)}" if next_start else details.reason
+        return _Failing(_Cause(AppStatus.FAILING, last.kind.value, message), details)
 
     def _waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
-    ) -> _Trouble | None:
-        queued = [each for each in active if each.task is None]
-        lost = [each for each in active if each.condition is Condition.UNREACHABLE]
+    ) -> _Waiting | None:
+        queued = [instance for instance in active if instance.task is None]
+        lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
         secret = self._launcher.secret_problem(self._definition(queued[0])) if queued else None
-        if not secret and (idle is None or (connected and not declined and idle < OFFER_SECONDS)):
+        is_merely_starting = idle is None or (connected and not declined and idle < OFFER_SECONDS)
+        if is_merely_starting and not secret:
             queued = []
         if not queued and not lost:
             return None
-        bound = [each for each in (*queued, *lost) if each.reservation] or lost
-        hosts = tuple(sorted({each.agent.host for each in bound if each.agent}))
-        where, does, verb = _names(hosts), *(("does", "is") if len(hosts) == 1 else ("do", "are"))
+        bound = [instance for instance in (*queued, *lost) if instance.reservation] or lost
+        hosts = _hosts(bound)
         if not connected:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
         elif secret:
             blocked, hosts = Obstacle("secret", secret), ()
-        elif bound and bound[0].reservation:
-            why = f"{does} not offer it" if bound[0].task is None else f"{verb} unreachable"
-            blocked = Obstacle("volume", f"its volume is on {where}, which {why}")
         elif bound:
-            blocked = Obstacle("unreachable", f"it ran on {where}, which {verb} unreachable")
+            blocked = _absent_agents(bound[0], hosts)
         elif declined:
             spec = self._definition(queued[0])
             blocked = obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
         else:
             blocked = Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
-        message = blocked.message
-        if counts.old and blocked.cause in ("resources", "ports", "no-offers"):
-            message += "; the old instances still hold their resources"
+        if counts.old and blocked.cause in LACK_OF_ROOM:
+            blocked = blocked._replace(message=f"{blocked.message}; the old instances still hold their resources")
         details = WaitingInstances(
             instances=len(queued) + len(lost),
-            seconds=max(0, round(self._clock.now() - min(each.since for each in (*queued, *lost)))),
+            seconds=self._seconds_since(min(instance.since for instance in (*queued, *lost))),
             agents=len(declined),
             hosts=hosts,
             constraints=blocked.constraints,
             shortages=blocked.shortages,
         )
-        return _Trouble(AppStatus.WAITING, blocked.cause, message, details)
+        return _Waiting(blocked, details)
 
-    def _unhealthy(self, active: Sequence[Instance]) -> _Trouble | None:
-        running = (each for each in active if each.condition is Condition.RUNNING)
-        sick = [each for each in running if self._health.healthy(each) is False]
+    def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
+        running = (instance for instance in active if instance.condition is Condition.RUNNING)
+        sick = [instance for instance in running if self._health.healthy(instance) is False]
         if not sick:
             return None
-        hosts = tuple(sorted({each.agent.host for each in sick if each.agent}))
         error = self._health.last_error(sick[0])
-        message = f"the health check fails on {_names(hosts)}" + (f": {error}" if error else "")
-        details = UnhealthyInstances(len(sick), hosts, error, sick[0].task_id)
-        return _Trouble(AppStatus.UNHEALTHY, "health-check", message, details)
+        return UnhealthyInstances(instances=len(sick), hosts=_hosts(sick), error=error, task_id=sick[0].task_id)
+
+    def _seconds_since(self, moment: float) -> int:
+        return max(0, round(self._clock.now() - moment))
 
 
-def _calm(counts: InstanceCounts, deploying: bool) -> AppStatus:
-    """The status without a trouble."""
-    if deploying:
-        return AppStatus.DEPLOYING
+def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:
+    """The status of an app whose instances are fine."""
+    if is_deploying:
+        return _Cause(AppStatus.DEPLOYING)
     if not counts.desired:
-        return AppStatus.SUSPENDED
+        return _Cause(AppStatus.SUSPENDED)
     ready = counts.running if counts.healthy is None else counts.healthy
-    return AppStatus.RUNNING if ready + counts.old >= counts.desired else AppStatus.STARTING
+    if ready + counts.old < counts.desired:
+        return _Cause(AppStatus.STARTING)
+    if url := unserved(urls):
+        return _Cause(AppStatus.UNSERVED, url.reason, describe_unserved(url))
+    return _Cause(AppStatus.RUNNING)
+
+
+def _describe_crashes(last: CrashSeries, crashes: int, elapsed: int) -> str:
+    often = "once" if crashes == 1 else f"{crashes} times in {duration(elapsed)}"
+    if last.kind is CrashKind.EXITED:
+        return f"{verb(last)} {often}, {ending(last)}"
+    return f"{verb(last)} {often}, last on {last.task.host}: {ending(last)}"
+
+
+def _absent_agents(instance: Instance, hosts: Sequence[str]) -> Obstacle:
+    """The obstacle for instances like this one, which are bound to their agents."""
+    does, is_ = ("does", "is") if len(hosts) == 1 else ("do", "are")
+    if not instance.reservation:
+        return Obstacle("unreachable", f"it ran on {_names(hosts)}, which {is_} unreachable")
+    why = f"{does} not offer it" if instance.task is None else f"{is_} unreachable"
+    return Obstacle("volume", f"its volume is on {_names(hosts)}, which {why}")
+
+
+def _with_error(text: str, error: str) -> str:
+    return f"{text}: {error}" if error else text
+
+
+def _hosts(instances: Sequence[Instance]) -> tuple[str, ...]:
+    return tuple(sorted({instance.agent.host for instance in instances if instance.agent}))
 
 
 def _names(hosts: Sequence[str]) -> str:

@@ -1,0 +1,129 @@
+"""The routes of the ingress: who has which host name and port, and which tasks can take requests."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple, Protocol
+
+import msgspec
+
+from mesosctl.marathon_model import App, Group, RunSpec
+from mesosctl.marathon_model.answers.serving import RouteRevision
+from mesosctl.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
+from mesosctl.runtime.marathon.core.structs import Condition, Instance
+
+_replace = msgspec.structs.replace
+
+
+class Workloads(Protocol):
+    """What routes are derived from; see `Marathon`."""
+
+    @property
+    def root(self) -> Group: ...
+    @property
+    def specs(self) -> Mapping[str, RunSpec]: ...
+    @property
+    def has_ingress(self) -> bool: ...
+    def instances(self, app_id: str | None = None) -> list[Instance]: ...
+    def is_leaving(self, instance: Instance) -> bool: ...
+    def healthy(self, instance: Instance) -> bool | None: ...
+    def passes_readiness(self, instance: Instance) -> bool: ...
+
+
+class AppRoutes(NamedTuple):
+    app: App
+    exposure: Exposure
+    """What its labels ask for."""
+    lost: dict[IngressClaim, str]
+    """Of that, what belongs to another app, with its id."""
+
+    @property
+    def problems(self) -> list[str]:
+        lost = (f"{claim} is not served: it belongs to {holder}" for claim, holder in self.lost.items())
+        return [*self.exposure.problems, *lost]
+
+    def holder(self, route: IngressRoute, name: str) -> str | None:
+        """The other app that has `host name a.example` or `port 10000` of one of this app's routes."""
+        claims = (claim for claim in route.claims if claim.name == name and claim in self.lost)
+        return next((self.lost[claim] for claim in claims), None) if self.lost else None
+
+
+class LiveRoute(NamedTuple):
+    """A route as the ingress gets it."""
+
+    route: IngressRoute
+    revision: RouteRevision
+
+
+class RouteTable:
+    def __init__(self, workloads: Workloads) -> None:
+        self._workloads = workloads
+        self._root: Group | None = None
+        self._apps: dict[str, AppRoutes] = {}
+
+    @property
+    def apps(self) -> Mapping[str, AppRoutes]:
+        if self._root is not self._workloads.root:
+            self._root, self._apps = self._workloads.root, self._settle_claims()
+        return self._apps
+
+    def live(self, owned: AppRoutes, requested: IngressRoute) -> LiveRoute:
+        """A route without what other apps have, and with its tasks."""
+        hosts = tuple(host for host in requested.hosts if not owned.holder(requested, f"host name {host}"))
+        port = None if owned.holder(requested, f"port {requested.port}") else requested.port
+        layout = _replace(requested, hosts=hosts, port=port)
+        upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
+        revision = RouteRevision(_digest(layout), _digest(upstreams), layout.checked or has_labels(owned.app))
+        return LiveRoute(_replace(layout, instances=owned.app.instances, upstreams=upstreams), revision)
+
+    def _settle_claims(self) -> dict[str, AppRoutes]:
+        holders: dict[IngressClaim, IngressRoute] = {}
+        settled = {}
+        for app in sorted((spec for spec in self._workloads.specs.values() if isinstance(spec, App)), key=_seniority):
+            known = self._apps.get(app.id)
+            exposed = known.exposure if known and known.app is app else exposure(app)
+            lost = {}
+            for route in (*exposed.refused, *exposed.routes):
+                for claim in sorted(route.claims):
+                    holder = holders.setdefault(claim, route)
+                    if holder.owner != route.owner:
+                        lost[claim] = holder.app
+            settled[app.id] = AppRoutes(app, exposed, lost)
+        return settled
+
+    def _upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
+        workloads = self._workloads
+        for instance in workloads.instances(route.app):
+            address = _address(instance, route.index)
+            if not address or workloads.is_leaving(instance):
+                continue
+            if instance.condition in (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE):
+                yield Upstream(instance.task_id, *address, "unreachable")
+            elif instance.condition is Condition.RUNNING:
+                healthy = workloads.healthy(instance) if instance.app.checked else True
+                if healthy and workloads.passes_readiness(instance):
+                    yield Upstream(instance.task_id, *address)
+                elif healthy is not False:
+                    yield Upstream(instance.task_id, *address, "unknown")
+
+
+def _seniority(app: App) -> tuple[bool, str, str]:
+    """Settles conflicts from before the cluster had an ingress. Later ones are refused."""
+    return not has_labels(app), app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version, app.id
+
+
+def _address(instance: Instance, index: int) -> tuple[str, int] | None:
+    """The agent and the host port, or the container's own address if the port has no host port."""
+    app, task = instance.app, instance.task
+    if not (task and instance.agent and isinstance(app, App) and index < len(app.ports)):
+        return None
+    if app.host_ports[index] is None:
+        port = getattr(app.ports[index], "containerPort", 0)
+        return (task.addresses[0], port) if task.addresses and port else None
+    position = sum(port is not None for port in app.host_ports[:index])
+    return (instance.agent.host, task.host_ports[position]) if position < len(task.host_ports) else None
+
+
+def _digest(value: object) -> str:
+    return hashlib.blake2s(msgspec.json.encode(value), digest_size=6).hexdigest()

@@ -1,0 +1,294 @@
+"""Is this port served? Answered here alone, from the routes and from what each ingress host reports about them.
+
+Reports are not stored: a new leader has them again within seconds.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.marathon_model import App, RunSpec, config_version, seconds
+from mesosctl.marathon_model.answers.serving import (
+    REPORT_SECONDS,
+    AppUrl,
+    IngressReport,
+    RouteFault,
+    UrlReason,
+    UrlState,
+    route_key,
+)
+from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteTable, Workloads
+
+STALE_SECONDS = 3 * REPORT_SECONDS + 1
+_MOST_HOSTS = 256
+_WORST_FIRST = (UrlState.NOT_SERVED, UrlState.PENDING, UrlState.UNKNOWN, UrlState.SERVED)
+_replace = msgspec.structs.replace
+
+
+class _Received(NamedTuple):
+    report: IngressReport
+    at: float
+    faults_since: dict[tuple[str, str, RouteFault], float]
+    """By the route's key and layout. Times are monotonic."""
+
+
+class _Finding(NamedTuple):
+    """The state of a URL, on some of the ingress hosts."""
+
+    state: UrlState
+    reason: str = ""
+    message: str = ""
+    hosts: tuple[str, ...] = ()
+    seconds: float = 0.0
+
+
+class _Port(NamedTuple):
+    """A port of an app, while its URLs are judged."""
+
+    owned: AppRoutes
+    requested: IngressRoute
+    live: LiveRoute
+    ready: frozenset[str]
+    """The tasks of the present configuration that should get requests."""
+    age: float
+    """Of that configuration."""
+
+    @property
+    def key(self) -> str:
+        return route_key(self.requested.app, self.requested.index)
+
+
+class Serving:
+    def __init__(self, clock: Clock, workloads: Workloads, routes: RouteTable) -> None:
+        self._clock = clock
+        self._workloads = workloads
+        self._routes = routes
+        self._received: dict[str, _Received] = {}
+        """By host, the latest last."""
+        self._first_report_at: float | None = None
+
+    def receive(self, report: IngressReport) -> None:
+        now, previous = self._clock.monotonic(), self._received.pop(report.host, None)
+        known = previous.faults_since if previous else {}
+        faults = (
+            (key, report.revisions[key].layout, fault)
+            for key in report.faults.keys() & report.revisions.keys()
+            for fault in report.faults[key]
+        )
+        self._received[report.host] = _Received(report, now, {fault: known.get(fault, now) for fault in faults})
+        if len(self._received) > _MOST_HOSTS:
+            del self._received[next(iter(self._received))]
+        if self._first_report_at is None:
+            self._first_report_at = now
+
+    def facts(self) -> IngressFacts | None:
+        """The settings of the ingress; None unless one has reported."""
+        if not self._received or not self._workloads.has_ingress:
+            return None
+        return _facts(next(reversed(self._received.values())).report)
+
+    def urls(self, app: RunSpec) -> tuple[AppUrl, ...]:
+        if not isinstance(app, App) or not (self._workloads.has_ingress or has_labels(app)):
+            return ()
+        owned = self._routes.apps.get(app.id)
+        if owned is None:
+            return ()
+        hosts = self._hosts()
+        return tuple(url for port in self._ports(owned) for url in self._urls_of(port, hosts))
+
+    def warnings(self, app: RunSpec) -> Iterator[AppWarning]:
+        """What is wrong with URLs that are served all the same."""
+        owned = self._routes.apps.get(app.id)
+        reports = [self._received[host].report for host in self._hosts() if self._is_fresh(host)]
+        for port in self._ports(owned) if owned and reports else ():
+            for name in port.live.route.hosts:
+                if any(name in report.uncertified for report in reports):
+                    yield AppWarning(
+                        code=WarningCode.NO_CERTIFICATE,
+                        message=f"no certificate has the name {name}",
+                        fix="add it to ingress.domains, and run bootstrap",
+                    )
+            for report in reports:
+                unreachable = _unreachable(port, report)
+                if 0 < len(unreachable) < len(port.ready):
+                    share = f"{len(unreachable)} of {len(port.ready)} tasks"
+                    message = f"the ingress on {report.host} cannot reach {share}: {unreachable[0].message}"
+                    yield AppWarning(code=WarningCode.TASKS_UNREACHABLE, message=message)
+
+    def _hosts(self) -> list[str]:
+        """The ingress hosts: those that report, and those that they know of."""
+        if not self._workloads.has_ingress:
+            return []
+        reporting = [host for host in self._received if self._is_fresh(host)] or list(self._received)[-1:]
+        return sorted({known for host in reporting for known in (host, *self._received[host].report.hosts)})
+
+    def _is_fresh(self, host: str) -> bool:
+        return host in self._received and self._clock.monotonic() - self._received[host].at < STALE_SECONDS
+
+    def _ports(self, owned: AppRoutes) -> Iterator[_Port]:
+        version = config_version(owned.app)
+        instances = self._workloads.instances(owned.app.id)
+        present = {instance.task_id for instance in instances if config_version(instance.app) == version}
+        age = max(0.0, self._clock.now() - seconds(version))
+        for route in sorted((*owned.exposure.routes, *owned.exposure.refused), key=lambda route: route.index):
+            live = self._routes.live(owned, route)
+            ready = present.intersection(task.task for task in live.route.upstreams if task.state == "ready")
+            yield _Port(owned, route, live, frozenset(ready), age)
+
+    def _urls_of(self, port: _Port, hosts: Sequence[str]) -> Iterator[AppUrl]:
+        route, facts = port.requested, self.facts() or IngressFacts()
+        is_asked_for = _is_asked_for(port.owned, route)
+        template = AppUrl(
+            url="",
+            port_index=route.index,
+            state=UrlState.UNKNOWN,
+            public=not facts.public_groups.isdisjoint(route.groups),
+            required=is_asked_for and port.owned.app.instances > 0 and facts.serves(route),
+        )
+        for name in route.hosts:
+            url = next(facts.urls(_replace(route, hosts=(name,))))
+            finding = self._on_all(port, hosts, name)
+            yield _with(_replace(template, url=url, host_name=name), finding)
+
+        # A port that has a host name is asked for at that name. Its service port is an extra, unless a label sets it.
+        if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.owned.app.labels:
+            template, is_asked_for = _replace(template, required=False), False
+        reported = [host for host in hosts if host in self._received] if route.port else []
+        if reported and facts.serves(route) and route not in port.owned.exposure.refused:
+            for host in reported:
+                url = _service_url(route, self._received[host].report)
+                yield _with(_replace(template, url=url), self._on_all(port, [host], None))
+        elif is_asked_for and not route.hosts:
+            yield _with(template, self._on_all(port, hosts, None))
+
+    def _on_all(self, port: _Port, hosts: Sequence[str], name: str | None) -> _Finding:
+        """The worst finding of these hosts about a host name, or else about the service port."""
+        if not self._workloads.has_ingress:
+            return _Finding(UrlState.UNKNOWN, UrlReason.NO_INGRESS, "no ingress follows this Marathon")
+        if objection := _objection(port, name, self.facts()):
+            return objection
+        if not hosts:
+            message = "the ingress does not report what it serves; it may be older than Marathon"
+            return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, message)
+        findings = [self._on_host(port, host, name) for host in hosts]
+        worst = min(findings, key=lambda finding: _WORST_FIRST.index(finding.state))
+        concerned = (host for finding in findings if finding.reason == worst.reason for host in finding.hosts)
+        return worst._replace(hosts=tuple(concerned))
+
+    def _on_host(self, port: _Port, host: str, name: str | None) -> _Finding:
+        if not self._is_fresh(host):
+            return self._silent(host)
+        report = self._received[host].report
+        applied, wanted = report.revisions.get(port.key), port.live.revision
+        catching_up = _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, f"waiting for the ingress on {host}", (host,))
+        if applied is None or applied.layout != wanted.layout:
+            if report.refusal:
+                message = f"the ingress on {host} cannot change its routes: {report.refusal}"
+                return _Finding(UrlState.NOT_SERVED, UrlReason.REFUSED, message, (host,), port.age)
+            return catching_up
+        for fault in report.faults.get(port.key, ()):
+            if not fault.task and (fault.port is None or name is None):
+                return self._faulty(port, host, [fault], f"{fault.message} on {host}")
+        if name and port.requested.redirects and report.https_port is None:
+            message = "it redirects to HTTPS, but the ingress has no certificate"
+            return _Finding(UrlState.NOT_SERVED, UrlReason.NO_HTTPS, message, (host,), port.age)
+        if not port.ready:
+            return _without_tasks(port)
+        unreachable = _unreachable(port, report)
+        if len(unreachable) == len(port.ready):
+            message = f"the ingress on {host} cannot connect to its tasks: {unreachable[0].message}"
+            return self._faulty(port, host, unreachable, message)
+        return _Finding(UrlState.SERVED) if applied.tasks == wanted.tasks else catching_up
+
+    def _faulty(self, port: _Port, host: str, faults: Sequence[RouteFault], message: str) -> _Finding:
+        since = min(self._received[host].faults_since[port.key, port.live.revision.layout, fault] for fault in faults)
+        lasted = self._clock.monotonic() - since
+        return _Finding(UrlState.NOT_SERVED, faults[0].reason, message, (host,), lasted)
+
+    def _silent(self, host: str) -> _Finding:
+        now = self._clock.monotonic()
+        if host in self._received:
+            message = f"the ingress on {host} has stopped reporting"
+            return _Finding(UrlState.UNKNOWN, UrlReason.STALE_REPORT, message, (host,))
+        if self._first_report_at is not None and now - self._first_report_at < STALE_SECONDS:
+            return _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, f"waiting for the ingress on {host}", (host,))
+        return _Finding(UrlState.UNKNOWN, UrlReason.NO_REPORT, f"the ingress on {host} does not report", (host,))
+
+
+def _objection(port: _Port, name: str | None, facts: IngressFacts | None) -> _Finding | None:
+    """Why no host can serve a host name, or else the service port."""
+    owned, route = port.owned, port.requested
+    if facts and not facts.serves(route):
+        reason = UrlReason.OTHER_GROUP
+        message = f"its group {', '.join(route.groups)} is not one of the ingress: {', '.join(sorted(facts.groups))}"
+    elif route in owned.exposure.refused:
+        problems = (problem for problem in owned.exposure.label_problems if problem.port_index == route.index)
+        reason, message = UrlReason.BAD_LABEL, next(problem.sentence for problem in problems if problem.ends_service)
+    elif holder := owned.holder(route, f"host name {name}" if name else f"port {route.port}"):
+        reason, message = UrlReason.TAKEN, f"it belongs to {holder}"
+    elif name is None and route.port is None:
+        reason, message = UrlReason.BAD_LABEL, f"the port with the index {route.index} has no host name or service port"
+    elif name is None and route.port and facts and not facts.allows(route.port):
+        ranges = ", ".join(str(first) if first == last else f"{first}-{last}" for first, last in facts.service_ports)
+        reason = UrlReason.PORT_NOT_ALLOWED
+        message = f"port {route.port} is not in ingress.service_ports ({ranges or 'none'})"
+    else:
+        return None
+    return _Finding(UrlState.NOT_SERVED, reason, message, seconds=port.age)
+
+
+def _without_tasks(port: _Port) -> _Finding:
+    states = {upstream.state for upstream in port.live.route.upstreams}
+    if "ready" in states:
+        return _Finding(UrlState.PENDING, UrlReason.OLD_TASKS, "only old instances are ready")
+    if "unknown" in states:
+        return _Finding(UrlState.PENDING, UrlReason.CATCHING_UP, "waiting for health checks")
+    return _Finding(UrlState.NOT_SERVED, UrlReason.NO_TASKS, "no instance is ready")
+
+
+def _unreachable(port: _Port, report: IngressReport) -> list[RouteFault]:
+    return [fault for fault in report.faults.get(port.key, ()) if fault.task in port.ready]
+
+
+def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:
+    """Whether the port has labels of its own. `HAPROXY_GROUP` alone asks for the first port: others may be unused."""
+    labels = owned.app.labels
+    if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
+        return True
+    routes = (*owned.exposure.routes, *owned.exposure.refused)
+    prefixes = tuple(f"HAPROXY_{other.index}_" for other in routes)
+    is_first = route.index == min(other.index for other in routes)
+    return is_first and "HAPROXY_GROUP" in labels and not any(name.startswith(prefixes) for name in labels)
+
+
+def _service_url(route: IngressRoute, report: IngressReport) -> str:
+    address = f"[{report.address}]" if ":" in report.address else report.address
+    return f"{route.mode}://{address}:{route.port}"
+
+
+def _with(url: AppUrl, finding: _Finding) -> AppUrl:
+    return _replace(
+        url,
+        state=finding.state,
+        reason=finding.reason,
+        message=finding.message,
+        hosts=finding.hosts,
+        seconds=round(finding.seconds, 1),
+    )
+
+
+def _facts(report: IngressReport) -> IngressFacts:
+    return IngressFacts(
+        public_groups=frozenset(report.groups),
+        has_https=report.https_port is not None,
+        http_port=report.http_port,
+        https_port=report.https_port or 443,
+        service_ports=report.service_ports,
+        is_reported=True,
+    )

@@ -1,0 +1,214 @@
+"""Measures the signs that an app's present configuration does not work. `release_failure` judges them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Sequence
+
+from mesosctl.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, seconds
+from mesosctl.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.marathon_model.pod import PodHealthCheck
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.deployments import AppTurn
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.obstacles import Obstacle
+from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
+from mesosctl.runtime.marathon.core.task_info import run_by_agent
+
+LISTEN_SECONDS = 30.0
+"""How long a task without a health check may take to listen at its port."""
+LACK_OF_ROOM = ("resources", "ports", "no-offers")
+"""The causes of waiting that stopping an old instance may remove."""
+_DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
+_CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
+_FIXES: dict[str, str] = {
+    UrlReason.PORT_IN_USE: "stop that program, or choose another port",
+    UrlReason.PORT_NOT_ALLOWED: "choose another port, or add it to ingress.service_ports in the inventory",
+    UrlReason.NO_HTTPS: "remove the label, or set ingress.acme or ingress.certificates in the inventory",
+    UrlReason.TASKS_UNREACHABLE: (
+        "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check"
+    ),
+}
+
+
+class Symptoms:
+    """`definition` gives what an instance would run next, `ready` whether a deployment counts an instance."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        instances: Instances,
+        health: HealthChecks,
+        definition: Callable[[Instance], RunSpec],
+        ready: Callable[[Instance], bool],
+    ) -> None:
+        self._clock = clock
+        self._instances = instances
+        self._health = health
+        self._definition = definition
+        self._ready = ready
+        self._began = clock.monotonic()
+        self._standstills: dict[str, float] = {}
+        """By deployment, for one second: a thousand of its apps may ask."""
+        self._standstills_at = 0
+
+    def of(
+        self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle | None, turn: AppTurn | None, *, connected: bool
+    ) -> tuple[Symptom, ...]:
+        if turn and turn.waits_for:
+            return ()  # its instances are still the old ones
+        symptoms: list[Symptom] = []
+        if diagnosis.failing and diagnosis.failing.current:
+            symptoms.append(_crashes(diagnosis.failing))
+        if not connected:
+            return tuple(symptoms)  # nothing can be placed, and the agents' checks do not arrive
+        running = [
+            instance
+            for instance in self._instances.of_app(app.id)
+            if instance.condition is Condition.RUNNING
+            and instance.goal is Goal.RUNNING
+            and config_version(instance.app) == config_version(app)
+        ]
+        symptoms += self._unproven_health(app, running, turn)
+        if obstacle:
+            symptoms += self._placement(app, diagnosis, obstacle, turn)
+        if running and (url := unserved(diagnosis.urls)):
+            symptoms.append(self._not_served(app, url, running))
+        return tuple(symptoms)
+
+    def _unproven_health(self, app: RunSpec, running: Sequence[Instance], turn: AppTurn | None) -> Iterator[Symptom]:
+        unproven = [instance for instance in running if app.checked and not self._health.healthy(instance)]
+        if not unproven:
+            return
+        instance = max(unproven, key=self._seconds_unproven)
+        assert instance.agent
+        # A new leader has no results yet, and a release does not answer for the time before it.
+        lasted = min(self._seconds_unproven(instance), self._clock.monotonic() - self._began)
+        if turn:
+            lasted = min(lasted, self._clock.now() - seconds(turn.deployment.version))
+        has_failed = self._health.healthy(instance) is False
+        reason = "the health check fails" if has_failed else "no health check has passed"
+        reason += f" on {instance.agent.host}"
+        if error := self._health.last_error(instance):
+            reason += f": {error}"
+        checks = _health_checks(app)
+        yield Symptom(
+            kind=SymptomKind.HEALTH_CHECK,
+            reason=reason,
+            seconds=_rounded(lasted),
+            start_seconds=max(map(_start_seconds, checks)),
+            interval_seconds=max(check.intervalSeconds for check in checks),
+            task_id=instance.id if isinstance(app, Pod) else instance.task_id,
+            host=instance.agent.host,
+            agent_id=instance.agent.id,
+            fix="if it needs longer to start, set gracePeriodSeconds in its health check",
+        )
+
+    def _seconds_unproven(self, instance: Instance) -> float:
+        """Since it began to run or, if it has been healthy, since its checks began to fail."""
+        now = self._clock.now()
+        relapses = [
+            now - result.last_failure + (result.consecutive_failures - 1) * check.intervalSeconds
+            for check, result in zip(instance.app.healthChecks, self._health.results(instance), strict=True)
+            if result and not result.alive and result.last_success is not None and result.last_failure is not None
+        ]
+        return max(relapses, default=now - instance.since)
+
+    def _placement(
+        self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle, turn: AppTurn | None
+    ) -> Iterator[Symptom]:
+        lasted = self._standstill(app.id)
+        if turn and lasted:
+            lasted = min(lasted, self._deployment_standstill(turn.deployment))
+        fix = ""
+        if diagnosis.instances.old and obstacle.cause in LACK_OF_ROOM:
+            fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
+        if lasted:
+            yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_rounded(lasted), fix=fix)
+
+    def _standstill(self, app_id: str) -> float:
+        """For how long nothing has moved. An instance that starts or stops may make room, or let the next one go."""
+        if any(map(self._is_moving, self._instances.of_app(app_id))):
+            return 0.0
+        return self._instances.seconds_unchanged(app_id)
+
+    def _is_moving(self, instance: Instance) -> bool:
+        if instance.condition is not Condition.RUNNING:
+            return instance.condition in _CHANGING
+        if instance.goal is not Goal.RUNNING:
+            return True
+        is_present = config_version(instance.app) == config_version(self._definition(instance))
+        return is_present and not self._ready(instance)
+
+    def _deployment_standstill(self, deployment: Deployment) -> float:
+        second = math.floor(self._clock.monotonic())
+        if second != self._standstills_at:
+            self._standstills, self._standstills_at = {}, second
+        if deployment.id not in self._standstills:
+            age = max(0.0, self._clock.now() - seconds(deployment.version))
+            self._standstills[deployment.id] = min(age, *map(self._standstill, deployment.affected))
+        return self._standstills[deployment.id]
+
+    def _not_served(self, app: RunSpec, url: AppUrl, running: Sequence[Instance]) -> Symptom:
+        oldest = min(running, key=lambda instance: instance.since)
+        assert oldest.agent
+        lasted = _rounded(min(url.seconds, self._clock.now() - oldest.since))
+        reason, fix = describe_unserved(url), _FIXES.get(url.reason, "")
+        if url.reason != UrlReason.TASKS_UNREACHABLE:
+            return Symptom(kind=SymptomKind.NOT_SERVED, reason=reason, seconds=lasted, fix=fix)
+        return Symptom(
+            kind=SymptomKind.NOT_SERVED,
+            reason=reason,
+            seconds=lasted,
+            start_seconds=0.0 if app.checked else LISTEN_SECONDS,
+            task_id=oldest.task_id,
+            host=oldest.agent.host,
+            agent_id=oldest.agent.id,
+            fix=fix,
+        )
+
+
+def unserved(urls: Sequence[AppUrl]) -> AppUrl | None:
+    """The first URL that the app asks for and lacks, for another reason than that it does not run."""
+    for url in urls:
+        if url.required and url.state == UrlState.NOT_SERVED and url.reason != UrlReason.NO_TASKS:
+            return url
+    return None
+
+
+def describe_unserved(url: AppUrl) -> str:
+    return f"{url.url}: {url.message}" if url.url else url.message
+
+
+def _crashes(failing: FailingInstances) -> Symptom:
+    return Symptom(
+        kind=SymptomKind.CRASHES,
+        reason=failing.reason,
+        seconds=failing.seconds,
+        crashes=failing.in_a_row,
+        at=failing.at,
+        task_id=failing.task_id,
+        host=failing.host,
+        agent_id=failing.agent_id,
+        fix="raise mem, or make the app use less" if failing.out_of_memory else "",
+    )
+
+
+def _health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
+    if isinstance(app, Pod):
+        return [container.healthCheck for container in app.containers if container.healthCheck]
+    return app.healthChecks
+
+
+def _start_seconds(check: AppHealthCheck | PodHealthCheck) -> float:
+    """The default grace period of five minutes says nothing about the app, so it does not count."""
+    is_delayed = isinstance(check, PodHealthCheck) or run_by_agent(check)
+    delay = check.delaySeconds if is_delayed else 0
+    grace = 0 if check.gracePeriodSeconds == _DEFAULT_GRACE else check.gracePeriodSeconds
+    return max(delay, grace)
+
+
+def _rounded(elapsed: float) -> float:
+    return max(0.0, round(elapsed, 1))
