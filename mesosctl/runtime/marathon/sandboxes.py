@@ -98,12 +98,18 @@ async def open_file(
         raise ApiError(502, f"Cannot read the log through the master {master.url.authority}: {reason}") from None
 
 
-def _sandboxes(place: TaskPlace) -> tuple[str, ...]:
-    """Where the sandbox may be, below the framework's executors. See `pod_info.py` and `task_info.py` for their ids."""
+def executor_ids(place: TaskPlace) -> tuple[str, ...]:
+    """The ids that the task's executor may have; see `pod_info.py` and `task_info.py`."""
     if place.container:
         incarnation = place.task_id.rpartition(".")[2]
-        return (f"{place.instance}.{incarnation}/runs/latest/tasks/{place.task_id}",)
-    return f"{place.task_id}/runs/latest", f"marathon-{place.task_id}/runs/latest"
+        return (f"{place.instance}.{incarnation}",)
+    return place.task_id, f"marathon-{place.task_id}"
+
+
+def _sandboxes(place: TaskPlace) -> list[str]:
+    """Where the sandbox may be, below the framework's executors."""
+    inner = f"/tasks/{place.task_id}" if place.container else ""
+    return [f"{executor_id}/runs/latest{inner}" for executor_id in executor_ids(place)]
 
 
 async def _at_most(answer: aiohttp.ClientResponse, max_bytes: int) -> bytes:

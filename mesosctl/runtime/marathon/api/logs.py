@@ -10,7 +10,8 @@ import msgspec
 from aiohttp import hdrs, web
 
 from mesosctl.marathon_model import ValidationError, Violation, absolute
-from mesosctl.runtime.marathon.api.context import Context, answer, number
+from mesosctl.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
+from mesosctl.runtime.marathon.api.context import Context, answer, flag, number
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.job_views import log_sources
 from mesosctl.runtime.marathon.api.jobs import known_job
@@ -48,6 +49,9 @@ class Logs:
         length = min(number(request, "length", _DEFAULT_BYTES if lines < 0 else MAX_BYTES), MAX_BYTES)
         if lines >= 0 and "offset" in request.query:
             raise ValidationError(Violation("/tail", "cannot be combined with offset"))
+        with_executor = flag(request, "executor", default=True)
+        if lines < 0 and not with_executor:
+            raise ValidationError(Violation("/executor", "can be false only with tail"))
         place, ended = _chosen(context.marathon, request)
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
@@ -58,13 +62,18 @@ class Logs:
             if file is None:  # the task is still staging
                 offset, size, data = 0, 0, b""
             elif lines >= 0:
-                size, data = file.size, await _tail(file, lines, length)
+                size, data = (
+                    file.size,
+                    await _tail(file, lines if with_executor else max(lines, SEARCHED_LINES), length),
+                )
                 offset = size - len(data)
             else:
                 size, offset = file.size, min(offset, file.size)
                 data = await file.read(offset, min(offset + length, size))
         # A character that is cut in two is left for the next request.
         text, used = codecs.utf_8_decode(data, "replace", ended and offset + len(data) == size)
+        if not with_executor:
+            text = _last_own_lines(text, lines)
         position = {"file": name, "offset": offset, "nextOffset": offset + used, "size": size, "data": text}
         return answer(request, _view(place, ended) | position)
 
@@ -104,12 +113,19 @@ def _chosen(marathon: Marathon, request: web.Request) -> tuple[TaskPlace, bool]:
     for place, ended in _sources(marathon, app_id).items():
         if instance in (None, place.instance, place.task_id) and container in (None, place.container):
             return place, ended
-    named = f" '{instance}'" * bool(instance) + f" with a container '{container}'" * bool(container)
+    named = f" '{instance}'" if instance else ""
+    if container:
+        named += f" with a container '{container}'"
     raise ApiError(404, f"'{app_id}' has no running or recently ended instance{named}")
 
 
 def _view(place: TaskPlace, ended: bool) -> dict[str, Any]:
     return {**msgspec.to_builtins(place), "ended": ended}
+
+
+def _last_own_lines(text: str, count: int) -> str:
+    lines = own_lines(text.removesuffix("\n").split("\n")) if text and count else []
+    return "".join(f"{line}\n" for line in lines[-count:])
 
 
 async def _tail(file: SandboxFile, lines: int, max_bytes: int) -> bytes:
