@@ -63,7 +63,7 @@ class DeploymentRef(_Answer, frozen=True, kw_only=True):
     id: str
 
 
-class AppVersionInfo(_Answer, frozen=True, kw_only=True):
+class VersionTimes(_Answer, frozen=True, kw_only=True):
     last_config_change_at: str = ""
     last_scaling_at: str = ""
 
@@ -74,7 +74,7 @@ class AppAnswer(_Answer, frozen=True, kw_only=True):
     id: str
     instances: int = 1
     version: str = ""
-    version_info: AppVersionInfo | None = None
+    version_info: VersionTimes | None = None
     health_checks: tuple[dict[str, object], ...] = ()
     tasks: tuple[AppTask, ...] = ()
     deployments: tuple[DeploymentRef, ...] = ()
@@ -148,7 +148,7 @@ class AppWarning(_Answer, frozen=True, kw_only=True):
     fix: str = ""
 
 
-class AppVolume(_Answer, frozen=True, kw_only=True):
+class InstanceVolume(_Answer, frozen=True, kw_only=True):
     id: str
     path: str
     size: float
@@ -174,5 +174,5 @@ class AppOverview(_Answer, frozen=True, kw_only=True):
     """Full DNS names; none unless the cluster has names."""
     vips: tuple[str, ...] = ()
     """`name:port`."""
-    volumes: tuple[AppVolume, ...] = ()
+    volumes: tuple[InstanceVolume, ...] = ()
     warnings: tuple[AppWarning, ...] = ()

@@ -62,10 +62,8 @@ class Logs:
             if file is None:  # the task is still staging
                 offset, size, data = 0, 0, b""
             elif lines >= 0:
-                size, data = (
-                    file.size,
-                    await _tail(file, lines if with_executor else max(lines, SEARCHED_LINES), length),
-                )
+                searched = lines if with_executor else max(lines, SEARCHED_LINES)
+                size, data = file.size, await _tail(file, searched, length)
                 offset = size - len(data)
             else:
                 size, offset = file.size, min(offset, file.size)

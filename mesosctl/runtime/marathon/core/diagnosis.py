@@ -46,7 +46,7 @@ class _Failing(NamedTuple):
     details: FailingInstances
 
 
-class _Waiting(NamedTuple):
+class _Unplaced(NamedTuple):
     obstacle: Obstacle
     details: WaitingInstances
 
@@ -79,7 +79,7 @@ class Diagnoser:
         self._ready = ready
         self._symptoms = Symptoms(clock, instances, health, definition, ready)
 
-    def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...]) -> Diagnosis:
+    def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
         active = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.RUNNING]
         counts = self._counts(app, active)
         failing = self._failing(app, active)
@@ -122,7 +122,7 @@ class Diagnoser:
         turn: AppTurn,
         active: Sequence[Instance],
         failing: _Failing | None,
-        waiting: _Waiting | None,
+        waiting: _Unplaced | None,
     ) -> DeploymentProgress:
         launched = [instance for instance in active if instance.task]
         new = [instance for instance in launched if config_version(instance.app) == config_version(app)]
@@ -220,7 +220,7 @@ class Diagnoser:
 
     def _waiting(
         self, app: RunSpec, active: Sequence[Instance], counts: InstanceCounts, connected: bool
-    ) -> _Waiting | None:
+    ) -> _Unplaced | None:
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
@@ -253,7 +253,7 @@ class Diagnoser:
             constraints=blocked.constraints,
             shortages=blocked.shortages,
         )
-        return _Waiting(blocked, details)
+        return _Unplaced(blocked, details)
 
     def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
         running = (instance for instance in active if instance.condition is Condition.RUNNING)

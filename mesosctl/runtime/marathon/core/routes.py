@@ -16,7 +16,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Instance
 _replace = msgspec.structs.replace
 
 
-class Workloads(Protocol):
+class RouteSource(Protocol):
     """What routes are derived from; see `Marathon`."""
 
     @property
@@ -57,7 +57,7 @@ class LiveRoute(NamedTuple):
 
 
 class RouteTable:
-    def __init__(self, workloads: Workloads) -> None:
+    def __init__(self, workloads: RouteSource) -> None:
         self._workloads = workloads
         self._root: Group | None = None
         self._apps: dict[str, AppRoutes] = {}

@@ -23,7 +23,7 @@ from mesosctl.marathon_model.answers.serving import (
 from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteTable, Workloads
+from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
 
 STALE_SECONDS = 3 * REPORT_SECONDS + 1
 _MOST_HOSTS = 256
@@ -65,7 +65,7 @@ class _Port(NamedTuple):
 
 
 class Serving:
-    def __init__(self, clock: Clock, workloads: Workloads, routes: RouteTable) -> None:
+    def __init__(self, clock: Clock, workloads: RouteSource, routes: RouteTable) -> None:
         self._clock = clock
         self._workloads = workloads
         self._routes = routes
