@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
+from mesosctl.limits import Limits
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.base import ZK_LOGINS, IgnoredFlag, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import (
@@ -19,8 +20,10 @@ from mesosctl.runtime.flags.kinds import (
     SWITCH,
     TEXT,
     ZOOKEEPER,
+    limits_of,
 )
 from mesosctl.runtime.flags.mesos import ACCEPTED_BY_BOTH, NO_MODULES, MesosFlags
+from mesosctl.runtime.master.validation.call_limits import MASTER_LIMITS
 from mesosctl.runtime.protocol.basics import DomainInfo
 
 _ACCEPTED = {
@@ -104,6 +107,9 @@ class MasterFlags(MesosFlags):
     )
     http_authenticators: str = flag(TEXT, "basic", "How operators are authenticated: basic.")
     http_framework_authenticators: str | None = optional(TEXT, "How frameworks are authenticated: basic.")
+    limits: Limits | None = optional(
+        limits_of(MASTER_LIMITS), "Limits on calls to change, such as tasks=5000,roles=2000."
+    )
     max_agent_ping_timeouts: int = flag(INTEGER, "5", "Missed pings after which an agent counts as unreachable.")
     max_completed_frameworks: int = flag(INTEGER, "50", "How many finished frameworks are remembered.")
     max_completed_tasks_per_framework: int = flag(

@@ -19,6 +19,7 @@ from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import Framework, MasterTask
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
+from mesosctl.runtime.master.validation.call_limits import FRAMEWORKS
 from mesosctl.runtime.master.validation.frameworks import (
     problem_of_framework,
     problem_of_principal,
@@ -57,6 +58,8 @@ class Frameworks:
             problem = "Framework has been removed"
         if problem is None and known and known.info.principal:  # one that has none may gain one
             problem = problem_of_principal(known.info, info)
+        if problem is None and known is None:
+            problem = self._problem_of_room()
         if problem is not None:
             log.warning(
                 "Refusing framework %s (%s): %s", info.id.value if info.id else "without id", info.name, problem
@@ -193,6 +196,12 @@ class Frameworks:
         framework.reregistered = self._state.clock.now()
         self._greet(framework, stream, pid)
         self._state.changed(FrameworkUpdated(framework))
+
+    def _problem_of_room(self) -> str | None:
+        limits, count = self._state.options.limits, len(self._state.frameworks) + 1
+        if count <= limits.of(FRAMEWORKS):
+            return None
+        return f"With this framework the master {limits.refusal(FRAMEWORKS, count)}"
 
     def _problem_of_roles(self, info: FrameworkInfo) -> str | None:
         """Return what is wrong if access control lists forbid the roles of a framework."""

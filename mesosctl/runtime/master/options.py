@@ -6,6 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
+from mesosctl.limits import Limits
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.master.allocator import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
@@ -44,7 +45,8 @@ class MasterOptions(msgspec.Struct, frozen=True):
     rate_limits: RateLimits | None = None
     """Limits for calls of frameworks."""
     regex_size: int = 100
-    """The maximum number of instructions of a regular expression in offer constraints."""
+    """The most characters and sets in a regular expression of offer constraints, with its repetitions."""
+    limits: Limits = Limits()
     require_agent_domain: bool = False
     acls: Acls | None = None
     """What frameworks and agents may do. None: everything."""

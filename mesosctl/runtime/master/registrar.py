@@ -12,6 +12,7 @@ agent, not one for all. `problem` tells whether a record is too large.
 
 from __future__ import annotations
 
+import logging
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
@@ -24,6 +25,8 @@ from mesosctl.runtime.master.actions import Emit, Persist
 from mesosctl.runtime.protocol.errors import Refusal
 
 T = TypeVar("T", bound=msgspec.Struct)
+
+log = logging.getLogger(__name__)
 
 MAX_NAME_BYTES = 1024
 """Names are those of roles, machines or agents. ZooKeeper lists hundreds of them in one message of 1 MB."""
@@ -45,6 +48,8 @@ class Registrar:
         self._clock = clock
         self._encode = msgspec.json.Encoder().encode
         self._recovered: dict[str, dict[str, bytes]] = {}
+        self.unreadable: dict[str, str] = {}
+        """Why, by key."""
         self._waiting: dict[str, bytes | None] = {}
         self._sizes: dict[str, int] = {}
         self._waiting_done: list[Done] = []
@@ -60,9 +65,21 @@ class Registrar:
             self._sizes[key] = len(value)
 
     def recovered(self, kind: RecordKind[T]) -> dict[str, T]:
-        """Return the records of a kind that earlier masters stored, by name. Raises msgspec.MsgspecError."""
+        """Return the records of a kind that earlier masters stored, by name.
+
+        One that cannot be read is set aside: it stays in the registry until a record of that name is put.
+        """
         decode = msgspec.json.Decoder(kind.type).decode
-        return {name: decode(value) for name, value in self._recovered.get(kind.name, {}).items()}
+        records = {}
+        for name, value in self._recovered.get(kind.name, {}).items():
+            try:
+                records[name] = decode(value)
+            except msgspec.MsgspecError as error:
+                log.error(
+                    "The record %s/%s of the registry cannot be read, and is set aside: %s", kind.name, name, error
+                )
+                self.unreadable[f"{kind.name}/{name}"] = f"it cannot be read: {error}"
+        return records
 
     def problem(self, kind: RecordKind[T], name: str, record: T | None) -> str | None:
         """Return why `put` would refuse this record, or None. Records can always be removed."""
@@ -81,6 +98,7 @@ class Registrar:
         value = None if record is None else self._encode(record)
         key = f"{kind.name}/{name}"
         self._waiting[key] = value
+        self.unreadable.pop(key, None)
         if value is None:
             self._sizes.pop(key, None)
         else:

@@ -22,12 +22,13 @@ from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.audit import describe, log_now
 from mesosctl.runtime.http.authentication import permit_of, principal_of
 from mesosctl.runtime.http.long_messages import prepare
-from mesosctl.runtime.http.request_bodies import read_message
+from mesosctl.runtime.http.request_bodies import read_body, read_message
 from mesosctl.runtime.http.stream import EventStream, RecordStream
 from mesosctl.runtime.master.actions import Abort, Action, CloseAgent, CloseScheduler, Persist, ToAgent, ToScheduler
 from mesosctl.runtime.master.core import Master, check_call
 from mesosctl.runtime.master.leadership import abort
 from mesosctl.runtime.master.options import MasterOptions
+from mesosctl.runtime.master.validation.call_limits import check_limits
 from mesosctl.runtime.master.validation.calls import check_principal, with_principal
 from mesosctl.runtime.master.validation.permissions import static_roles
 from mesosctl.runtime.protocol.cluster import AgentInfo
@@ -90,6 +91,7 @@ class Server:
         media = request_media(request.headers.get(hdrs.CONTENT_TYPE))
         call = await read_message(request, Call, media)
         check_call(call)
+        await read_body(request, lambda _: check_limits(call, self.master.state.options.limits))
         if call.subscribe or call.type is Call.Type.TEARDOWN:
             framework_id = call.framework_id.value if call.framework_id else ""
             name = call.subscribe.framework_info.name if call.subscribe else ""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from mesosctl.runtime.master.offers import Offers
@@ -35,7 +36,7 @@ class Weights:
                 raise Refusal(400, f"{_BEFORE}: Invalid role '{role}': {error}") from None
             if not self._state.options.admits_role(role):
                 raise Refusal(400, f"{_BEFORE}: Unknown role '{role}'")
-            if not info.weight > 0:
+            if not 0 < info.weight < math.inf:
                 problem = f"Invalid weight '{info.weight:g}': Weights must be positive"
                 raise Refusal(400, f"{_BEFORE} for role '{role}': {problem}")
             changed[role] = info.weight

@@ -25,6 +25,7 @@ from mesosctl.runtime.master.drivers.login import DriverLogins
 from mesosctl.runtime.master.drivers.stream import DriverStream
 from mesosctl.runtime.master.records import Framework
 from mesosctl.runtime.master.server import Server
+from mesosctl.runtime.master.validation.call_limits import check_limits
 from mesosctl.runtime.master.validation.calls import with_principal
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -128,6 +129,7 @@ class Drivers:
             self._tell(message, info, "Framework is not authenticated")
             return
         try:
+            check_limits(call, self._master.state.options.limits)
             call = with_principal(call, principal)
         except Refusal as refusal:
             self._tell(message, info, refusal.text)
@@ -162,6 +164,7 @@ class Drivers:
 
     async def _call(self, message: Incoming, call: Call) -> None:
         check_call(call)
+        check_limits(call, self._master.state.options.limits)
         if call.type in _HTTP_ONLY:
             raise Refusal(501, f"{call.type} is only supported over HTTP")
         if not await self._admits(message, call):

@@ -13,9 +13,10 @@ from aiohttp import hdrs, web
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.operator_calls import admit_call, common_functions, not_implemented, problem_of_call, write
 from mesosctl.runtime.http.pieces import Shared
-from mesosctl.runtime.http.request_bodies import read_message
+from mesosctl.runtime.http.request_bodies import read_body, read_message
 from mesosctl.runtime.master.operator import agents, maintenance, quota, reads, reservations
 from mesosctl.runtime.master.operator.context import Function, MasterContext
+from mesosctl.runtime.master.validation.call_limits import check_limits
 from mesosctl.runtime.protocol import master
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.master import Call
@@ -48,6 +49,7 @@ class MasterOperatorApi:
             raise Refusal(400, f"Failed to validate master::Call: {problem}")
         accepted = response_media(request.headers.get(hdrs.ACCEPT))
         context = self._context.of(permit_of(request))
+        await read_body(request, lambda _: check_limits(call, context.master.state.options.limits))
         if call.type is Call.Type.SUBSCRIBE:
             return await context.subscribers.serve(request, accepted, partial(reads.whole, context), context.permit)
         function = FUNCTIONS.get(call.type) if call.type else None

@@ -17,10 +17,11 @@ from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.operator_calls import audit_object
 from mesosctl.runtime.http.request_bodies import read_body
-from mesosctl.runtime.master.operator import maintenance, quota
+from mesosctl.runtime.master.operator import maintenance, quota, set_aside
 from mesosctl.runtime.master.operator.context import MasterContext
 from mesosctl.runtime.master.operator.reads import end_framework
 from mesosctl.runtime.master.operator.reservations import perform
+from mesosctl.runtime.master.validation.call_limits import check_limits
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, MachineID
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.protocol.maintenance import Schedule
@@ -54,6 +55,8 @@ def routes(context: MasterContext) -> list[web.RouteDef]:
         get("/quota", quota.visible_quotas),
         change("POST", "/quota", _set_quota),
         change("DELETE", "/quota/{role:.+}", _remove_quota),
+        get("/set-aside", set_aside.unreadable_records),
+        change("DELETE", "/set-aside", set_aside.delete_record),
         get("/weights", quota.visible_weights),
         change("PUT", "/weights", _update_weights),
         get("/maintenance/schedule", maintenance.visible_schedule),
@@ -129,7 +132,9 @@ async def _teardown(context: MasterContext, request: web.Request) -> int:
 async def _operation(make: Callable[[Form], Offer.Operation], context: MasterContext, request: web.Request) -> int:
     def read(body: bytes) -> tuple[AgentID, Offer.Operation]:
         form = _form(body)
-        return AgentID(_value(form, "slaveId")), make(form)
+        agent_id, operation = AgentID(_value(form, "slaveId")), make(form)
+        check_limits(operation, context.master.state.options.limits)
+        return agent_id, operation
 
     return perform(context, *_audited(request, await read_body(request, read)))
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import re
+from collections import Counter
 from collections.abc import Iterable
 
 from mesosctl.runtime.master.options import MasterOptions
@@ -82,7 +83,7 @@ def _problem_of_roles(info: FrameworkInfo) -> str | None:
         return f"'FrameworkInfo.role' is not a valid role: {problem}" if problem else None
     if info.role is not None:
         return "'FrameworkInfo.role' must not be set when the framework is MULTI_ROLE capable"
-    if duplicates := sorted({role for role in info.roles if info.roles.count(role) > 1}):
+    if duplicates := sorted(role for role, count in Counter(info.roles).items() if count > 1):
         return f"'FrameworkInfo.roles' contains duplicate items: {{ {', '.join(duplicates)} }}"
     for role in info.roles:
         if problem := _problem_of_role(role):

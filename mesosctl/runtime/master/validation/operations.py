@@ -12,6 +12,7 @@ from mesosctl.runtime.resources import Resources, ResourcesError
 from mesosctl.runtime.resources.amounts import LARGEST, thousandths
 
 _Type = Offer.Operation.Type
+_LONGEST_FILE_NAME = 255
 Problem = str | None
 
 
@@ -122,6 +123,10 @@ def _problem_of_create(create: Offer.Operation.Create, framework: Framework | No
         if (key := _volume_key(volume)) in there:
             return f"Persistence ID '{key[1]}' is not unique"
         there.add(key)
+        # Only here: a volume that an earlier release has accepted can still be destroyed.
+        for name in (key[1], key[0]):
+            if len(name.encode()) > _LONGEST_FILE_NAME:
+                return f"'{name[:32]}...' names a directory, so it may have at most {_LONGEST_FILE_NAME} bytes"
         if volume.shared and framework and not framework.can(Capability.SHARED_RESOURCES):
             return (
                 f"Create volume operation for '{Resources.of([volume])}' has been attempted by framework"

@@ -1,0 +1,102 @@
+"""The limits on the lists and texts in calls of frameworks and operators.
+
+A field that the table does not name has the general limit for its type, so a new field cannot be forgotten. Bytes are
+limited by the size of a request. docs/reference/limits.md is generated from the table.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from functools import cache
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.limits import InputLimit, Limits, LimitUnit
+from mesosctl.runtime.protocol.errors import Refusal
+
+LIST_LENGTH = InputLimit("list_length", 10_000, LimitUnit.ITEMS, "Variables, labels, ranges and every other list.")
+TEXT_LENGTH = InputLimit("text_length", 2**20, LimitUnit.CHARACTERS, "A command, a value and every other text.")
+NAME_LENGTH = InputLimit("name_length", 4096, LimitUnit.CHARACTERS, "An id, a role or a regular expression.")
+ROLES = InputLimit("roles", 1000, LimitUnit.ITEMS, "Roles in one list.")
+RESOURCES = InputLimit("resources", 500, LimitUnit.ITEMS, "Resources of a task, an executor or an operation.")
+RESERVATIONS = InputLimit("reservations", 100, LimitUnit.ITEMS, "Reservations of one resource.")
+RECONCILED = InputLimit("reconciled_tasks", 500_000, LimitUnit.ITEMS, "Tasks that one call asks about.")
+OPERATIONS = InputLimit("operations", 1000, LimitUnit.ITEMS, "Operations in one call.")
+TASKS = InputLimit("tasks", 1000, LimitUnit.ITEMS, "Tasks that one call launches.")
+OFFER_CONSTRAINTS = InputLimit("offer_constraints", 1000, LimitUnit.ITEMS, "Offer constraints of a framework.")
+FRAMEWORKS = InputLimit("frameworks", 10_000, LimitUnit.ITEMS, "All frameworks that have not ended.")
+
+LIMITED_FIELDS: dict[InputLimit, str] = {
+    NAME_LENGTH: "FrameworkID.value AgentID.value OfferID.value OperationID.value FrameworkInfo.name "
+    "FrameworkInfo.user FrameworkInfo.role FrameworkInfo.roles FrameworkInfo.hostname FrameworkInfo.principal "
+    "FrameworkInfo.webui_url Resource.name Resource.role Resource.AllocationInfo.role Resource.ReservationInfo.role "
+    "AttributeConstraint.Predicate.TextMatches.regex AttributeConstraint.Predicate.TextNotMatches.regex",
+    ROLES: "FrameworkInfo.roles FrameworkInfo.offer_filters Call.Subscribe.suppressed_roles "
+    "Call.UpdateFramework.suppressed_roles Call.Revive.roles Call.Suppress.roles OfferConstraints.role_constraints",
+    RESOURCES: "TaskInfo.resources ExecutorInfo.resources Offer.Operation.Reserve.source "
+    "Offer.Operation.Reserve.resources Offer.Operation.Unreserve.resources Offer.Operation.Create.volumes "
+    "Offer.Operation.Destroy.volumes",
+    RESERVATIONS: "Resource.reservations",
+    RECONCILED: "Call.Reconcile.tasks",
+    OPERATIONS: "Call.Accept.operations",
+    TASKS: "Offer.Operation.Launch.task_infos TaskGroupInfo.tasks",
+    OFFER_CONSTRAINTS: "OfferConstraints.RoleConstraints.Group.attribute_constraints",
+}
+"""By message and field. The unit says whether a limit is for the entries of a list or for each text in it."""
+_SUMMED = (TASKS, OFFER_CONSTRAINTS)
+"""These count all of their lists in a call together."""
+
+MASTER_LIMITS = (*LIMITED_FIELDS, LIST_LENGTH, TEXT_LENGTH, FRAMEWORKS)
+
+
+class _FieldLimits(NamedTuple):
+    name: str
+    entries: InputLimit
+    text: InputLimit
+
+
+def check_limits(call: msgspec.Struct, limits: Limits) -> None:
+    """Raise Refusal (422) at the first field of a call that is over its limit."""
+    _CallCheck(limits).message(call)
+
+
+class _CallCheck:
+    def __init__(self, limits: Limits) -> None:
+        self._limits = limits
+        self._sums: Counter[InputLimit] = Counter()
+
+    def message(self, message: msgspec.Struct) -> None:
+        for field, value in zip(_fields(type(message)), msgspec.structs.astuple(message), strict=True):
+            if value:
+                self._value(value, field)
+
+    def _value(self, value: object, field: _FieldLimits) -> None:
+        if type(value) is str:
+            self._require(field.text, len(value), field)
+        elif isinstance(value, msgspec.Struct):
+            self.message(value)
+        elif isinstance(value, tuple | dict):
+            self._require(field.entries, self._count(field.entries, len(value)), field)
+            for item in (*value, *value.values()) if isinstance(value, dict) else value:
+                self._value(item, field)
+
+    def _count(self, limit: InputLimit, entries: int) -> int:
+        if limit not in _SUMMED:
+            return entries
+        self._sums[limit] += entries
+        return self._sums[limit]
+
+    def _require(self, limit: InputLimit, amount: int, field: _FieldLimits) -> None:
+        if amount > self._limits.of(limit):
+            raise Refusal(422, f"'{field.name}' {self._limits.refusal(limit, amount)}")
+
+
+@cache
+def _fields(message: type[msgspec.Struct]) -> tuple[_FieldLimits, ...]:
+    fields = []
+    for name in (f"{message.__qualname__}.{field}" for field in message.__struct_fields__):
+        own = {limit.unit: limit for limit, names in LIMITED_FIELDS.items() if name in names.split()}
+        entries, text = own.get(LimitUnit.ITEMS, LIST_LENGTH), own.get(LimitUnit.CHARACTERS, TEXT_LENGTH)
+        fields.append(_FieldLimits(name, entries, text))
+    return tuple(fields)
