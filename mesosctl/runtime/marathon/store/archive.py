@@ -6,13 +6,16 @@ I/O.
 
 from __future__ import annotations
 
+import logging
+import zlib
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any, TypeVar
 
+import msgspec
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, Group, Pod, RunSpec
+from mesosctl.marathon_model import App, Group, ModelError, Pod, RunSpec
 from mesosctl.marathon_model.group import find_group
 from mesosctl.runtime.coordination.registry import MAX_VALUE_BYTES
 from mesosctl.runtime.marathon.core.effects import (
@@ -41,6 +44,18 @@ from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.marathon.store.records import GroupNode, StoredDeployment, StoredInstance, TreeChange, read, write
 from mesosctl.runtime.marathon.store.trees import Tables, assemble, difference
 
+log = logging.getLogger(__name__)
+
+_DISPENSABLE = (
+    records.DEPLOYMENT,
+    records.FAILURE,
+    records.HISTORY,
+    records.JOB,
+    records.JOB_STATE,
+    records.SECRET,
+    records.SUBSCRIBERS,
+)
+"""Records without which Marathon can lead."""
 Item = TypeVar("Item", App, Pod)
 Values = dict[str, bytes | None]
 Failure = dict[str, Any]
@@ -52,7 +67,13 @@ class Archive:
     """The content of the store. Methods that change it return the values to write."""
 
     def __init__(self, values: dict[str, bytes], max_versions: int) -> None:
-        """`values` are all that the store has. Raises msgspec.MsgspecError and zlib.error if they are damaged."""
+        """`values` are all that the store has.
+
+        Raises msgspec.MsgspecError and zlib.error if the tree or an instance is damaged: without them Marathon would
+        kill running tasks and destroy their volumes. Other records that cannot be read are set aside.
+        """
+        self.unreadable: dict[str, str] = {}
+        """Why, by key. They stay in the store until their key is written."""
         self._max_versions = max_versions
         self._definitions: dict[str, bytes] = {}
         self._current = Tables()
@@ -71,9 +92,15 @@ class Archive:
         """The last failure of each app's tasks, as clients read it."""
         self._histories: dict[str, AppHistory] = {}
         self.secrets: dict[str, SealedSecret] = {}
-        self._jobs = JobArchive(values)
+        self._jobs = JobArchive()
         for key, value in values.items():
-            self._load(key, value)
+            try:
+                self._load(key, value)
+            except (msgspec.MsgspecError, zlib.error, ModelError) as error:
+                if not key.startswith(_DISPENSABLE):
+                    raise
+                log.error("The record %s cannot be read, and is set aside: %s", key, error)
+                self.unreadable[key] = f"it cannot be read: {error}"
         self._changes = dict(sorted(self._changes.items()))
         for versions in self._versions.values():
             versions.sort()
@@ -223,6 +250,8 @@ class Archive:
                 self._histories[rest] = read(value, AppHistory)
             case records.SECRET:
                 self.secrets[rest] = read(value, SealedSecret)
+            case _ if key.startswith((records.JOB, records.JOB_STATE, records.JOBS_CURRENT)):
+                self._jobs.load(key, value)
             case _ if key == records.FRAMEWORK:
                 self.framework_id = read(value, str)
             case _ if key == records.SUBSCRIBERS:

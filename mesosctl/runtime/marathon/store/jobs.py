@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
-from mesosctl.marathon_model.job import JobSpec
+from mesosctl.marathon_model.job import JobSpec, job_app
 from mesosctl.runtime.marathon.jobs.structs import JobChange, JobChanged, JobState, JobStateChanged, StoredJobs
 from mesosctl.runtime.marathon.store.records import JOB, JOB_STATE, JOBS_CURRENT, read, write
 
 
 class JobArchive:
-    def __init__(self, values: dict[str, bytes]) -> None:
-        """`values` are all that the store has."""
-        self._values = {key: value for key, value in values.items() if key.startswith((JOB, JOB_STATE, JOBS_CURRENT))}
+    def __init__(self) -> None:
+        self._values: dict[str, bytes] = {}
+
+    def load(self, key: str, value: bytes) -> None:
+        """Take a value from the store. Raises as `read` does, and ModelError if a job does not describe a task."""
+        if key.startswith(JOB):
+            job_app(read(value, JobSpec))
+        elif key.startswith(JOB_STATE):
+            read(value, JobState)
+        self._values[key] = value
 
     def record(self, change: JobChange) -> dict[str, bytes | None]:
         """The values to write."""

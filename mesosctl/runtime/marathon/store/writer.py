@@ -57,6 +57,8 @@ class Writer:
 
     def write(self, values: Values, then: Callable[[], None]) -> None:
         self._values |= values
+        for key in values if self.archive.unreadable else ():
+            self.archive.unreadable.pop(key, None)
         self._waiting.append(then)
         self._due.set()
 
@@ -108,6 +110,8 @@ class Writer:
             if most is not None and len(value) > most:
                 raise OSError(f"{key} takes {len(value)} bytes; the limit is {most} (--zk_max_node_size)")
         archive = Archive(values, self._max_versions)
+        for key, reason in archive.unreadable.items():
+            raise OSError(f"{path} is damaged in {key}: {reason}")
         try:
             archive.snapshot()
         except KeyError as error:
