@@ -167,6 +167,7 @@ class Agents:
             self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
         self._reconciler.reconcile(agent, message)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
+        self._state.allocator.withhold(agent.id, message.withheld)
         for follow in self._state.admitted:
             follow(agent)
         self._offers.allocate_soon(agent.id)
@@ -199,8 +200,12 @@ class Agents:
         self._rescind_offers(agent)
         self._state.allocator.deactivate_agent(agent.id)
 
-    def ponged(self, agent: RegisteredAgent) -> None:
+    def ponged(self, agent: RegisteredAgent, withheld: agent_protocol.Withheld) -> None:
         agent.missed_pings, agent.ponged = 0, True
+        if withheld != self._state.allocator.withheld(agent.id):
+            self._state.allocator.withhold(agent.id, withheld)
+            self._rescind_offers(agent)  # also for what is given back: a disk or a port alone is not offered
+            self._offers.allocate_soon(agent.id)
 
     def remove(self, agent: RegisteredAgent, cause: str, reason: str = "") -> None:
         """Remove an agent and its tasks for good. `reason` is for metrics: registered, unregistered or another one."""

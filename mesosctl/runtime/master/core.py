@@ -212,7 +212,7 @@ class Master:
             case agent_protocol.History():
                 self._reconciler.add_history(agent, message)
             case agent_protocol.Pong():
-                self._agents.ponged(agent)
+                self._agents.ponged(agent, message.withheld)
                 self.draining.settle()
             case agent_protocol.Unregister():
                 self.state.counters["messages_unregister_slave"] += 1

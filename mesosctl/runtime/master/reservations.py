@@ -13,6 +13,7 @@ from mesosctl.runtime.master.validation.operations import problem_of_operation
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.offers import Filters, Offer, OperationState
 from mesosctl.runtime.resources import Conversion, Form, Resources, ResourcesError, apply, conversions
+from mesosctl.runtime.resources.withheld import disks_of_volumes
 
 _Type = Offer.Operation.Type
 _WITHOUT_AGENT = frozenset({_Type.UNRESERVE, _Type.DESTROY})
@@ -62,6 +63,11 @@ def convert(state: State, agent: RegisteredAgent, made: Iterable[Conversion]) ->
 
     Raises ResourcesError if it does not have the resources to convert. Then nothing changes.
     """
-    agent.total = apply(agent.total, (each.unallocated() for each in made))
+    before = agent.total
+    agent.total = apply(before, (each.unallocated() for each in made))
+    if emptied := disks_of_volumes(before) - disks_of_volumes(agent.total):
+        # Until the agent's next Pong says whether they hold trash.
+        withheld = state.allocator.withheld(agent.id)
+        state.allocator.withhold(agent.id, agent_protocol.Withheld(withheld.disks | emptied, withheld.ports))
     agent.checkpointed = agent.total.checkpointed().messages(Form.REFINED)
     state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))

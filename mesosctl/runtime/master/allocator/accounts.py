@@ -6,12 +6,14 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+from mesosctl.runtime.agent_protocol import Withheld
 from mesosctl.runtime.master.allocator.constraints import Constraints, excludes
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.resources import Quantities, Resources
 from mesosctl.runtime.resources.kinds import ResourceKind
 from mesosctl.runtime.resources.roles import UNRESERVED
+from mesosctl.runtime.resources.withheld import without_withheld
 
 _Capability = FrameworkInfo.Capability.Type
 
@@ -148,18 +150,25 @@ class AgentAccount:
     active: bool = True
     used: dict[str, Resources] = field(default_factory=dict)
     """The resources in use, with `allocation_info`, by framework, even if that is not known (yet)."""
+    withheld: Withheld = field(default_factory=Withheld)
 
     def __post_init__(self) -> None:
         self.recount()
 
     def recount(self) -> None:
-        """Compute `free` again. Shared volumes are always free, however often they are used."""
-        shared = self.total.shared()
-        self.free = self.total - shared
-        for resources in self.used.values():
-            self.free -= resources.unallocated()
-        self.free += shared
+        """Compute `free` again: what can be offered."""
+        self.free = self.unused()
+        if self.withheld.disks or self.withheld.ports:
+            self.free = without_withheld(self.free, self.withheld)
         self.gpus = bool(self.total.named("gpus"))
+
+    def unused(self) -> Resources:
+        """Shared volumes are always unused, however often they are used."""
+        shared = self.total.shared()
+        unused = self.total - shared
+        for resources in self.used.values():
+            unused -= resources.unallocated()
+        return unused + shared
 
     def take(self, framework_id: str, resources: Resources) -> None:
         """Give free resources, which have `allocation_info`, to a framework."""

@@ -6,6 +6,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from random import Random
 
+from mesosctl.runtime.agent_protocol import Withheld
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.master.allocator.accounts import AgentAccount, Filter, FrameworkAccount
 from mesosctl.runtime.master.allocator.constraints import Constraints
@@ -165,6 +166,14 @@ class Allocator:
         """Stop offering an agent, as it is disconnected or draining."""
         self._agents[agent_id].active = False
 
+    def withhold(self, agent_id: str, withheld: Withheld) -> None:
+        """Stop offering these resources of an agent, and offer those again that were withheld before."""
+        self._agents[agent_id].withheld = withheld
+        self._agents[agent_id].recount()
+
+    def withheld(self, agent_id: str) -> Withheld:
+        return self._agents[agent_id].withheld
+
     def set_whitelist(self, hostnames: Iterable[str] | None) -> None:
         """Offer only agents with these hostnames. None: all."""
         self._whitelist = None if hostnames is None else frozenset(hostnames)
@@ -244,7 +253,7 @@ class Allocator:
         """
         conversions = tuple(conversions)
         agent = self._agents[agent_id]
-        apply(agent.free, conversions)
+        apply(agent.unused(), conversions)
         self._set_total(agent, apply(agent.total, conversions))
 
     def _take(self, framework_id: str, agent: AgentAccount, resources: Resources, *, grant: bool) -> None:
