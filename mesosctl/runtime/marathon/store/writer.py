@@ -57,7 +57,7 @@ class Writer:
 
     def write(self, values: Values, then: Callable[[], None]) -> None:
         self._values |= values
-        for key in values if self.archive.unreadable else ():
+        for key in values:
             self.archive.unreadable.pop(key, None)
         self._waiting.append(then)
         self._due.set()
@@ -110,8 +110,8 @@ class Writer:
             if most is not None and len(value) > most:
                 raise OSError(f"{key} takes {len(value)} bytes; the limit is {most} (--zk_max_node_size)")
         archive = Archive(values, self._max_versions)
-        for key, reason in archive.unreadable.items():
-            raise OSError(f"{path} is damaged in {key}: {reason}")
+        if archive.unreadable:
+            raise OSError(f"{path} is damaged: {min(archive.unreadable)} cannot be read")
         try:
             archive.snapshot()
         except KeyError as error:
