@@ -14,14 +14,16 @@ from typing import NamedTuple, TypeVar
 
 import msgspec
 
+from mesosctl.limits import Limits
 from mesosctl.marathon_model.app import App, EnvSecret
 from mesosctl.marathon_model.errors import InvalidJson, ValidationError, Violation
-from mesosctl.marathon_model.field_table import TABLES, Implemented, Kind, OwnRole, RefusedField, Treatment
+from mesosctl.marathon_model.field_table import TABLES, Ignored, Implemented, Kind, OwnRole, RefusedField, Treatment
 from mesosctl.marathon_model.group import RunSpec
 from mesosctl.marathon_model.output import app_json, pod_json
 from mesosctl.marathon_model.pod import Pod
 from mesosctl.marathon_model.secrets import SECRETS_OFF, secret_violations
 from mesosctl.marathon_model.validation import validate
+from mesosctl.marathon_model.validation_limits import excess
 from mesosctl.marathon_model.validation_pod import validate_pod
 
 Spec = TypeVar("Spec", App, Pod)
@@ -48,6 +50,7 @@ class Setup(msgspec.Struct, frozen=True):
     """Whether it has the role and the principal that persistent volumes need."""
     secrets: bool = False
     """Whether it has `--secret_keys`."""
+    limits: Limits = Limits()
 
 
 class StrayField(NamedTuple):
@@ -56,6 +59,11 @@ class StrayField(NamedTuple):
     name: str
     siblings: tuple[str, ...]
     """The known fields in its place."""
+    pointer: str
+    """The same place in Marathon's notation."""
+    within: str
+    """The path of its object in the table of fields: `container.docker.portMappings`."""
+    value: object
 
 
 def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old: RunSpec | None = None) -> Spec:
@@ -67,9 +75,11 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     except (InvalidJson, ValidationError) as error:
         if not refused:
             raise
-        others = error.details if isinstance(error, InvalidJson) else error.violations
         places = tuple(violation.path for violation in refused)
-        raise ValidationError(*refused, *(each for each in others if not each.path.startswith(places))) from None
+        others = (violation for violation in error.violations if not violation.path.startswith(places))
+        raise ValidationError(*refused, *others) from None
+    if too_large := excess(spec, setup.limits, old):
+        raise ValidationError(*too_large)  # the other checks take more than linear time
     refused += _impossible(spec, setup)
     if refused and old is not None:
         refused = _new(refused, old, setup)
@@ -101,15 +111,29 @@ def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
 
 def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
     """The fields that no release of Marathon has, at any depth, except comments."""
-    for steps, _, node in _fields(raw, _tree(kind), ()):
+    for steps, value, node in _fields(raw, _tree(kind), ()):
         name = str(steps[-1].key)
         if node is None and not name.startswith(COMMENTS):
             path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
-            yield StrayField(prefix + path[1:], name, tuple(steps[-1].parent.children))
+            yield StrayField(
+                path=prefix + path[1:],
+                name=name,
+                siblings=tuple(steps[-1].parent.children),
+                pointer=f"{_pointer(steps[:-1])}/{name}",
+                within=".".join(step.key for step in steps[:-1] if isinstance(step.key, str)),
+                value=value,
+            )
     if kind == "group" and isinstance(raw, dict) and prefix.count(".") < 200:
         for name in ("apps", "groups"):
             for index, member in enumerate(raw[name] if isinstance(raw.get(name), list) else ()):
                 yield from unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
+
+
+def ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
+    """The known fields that the table ignores, each with the reason why that does no harm."""
+    for steps, _, node in _fields(raw, _tree(kind), ()):
+        if node and isinstance(node.treatment, Ignored):
+            yield Violation(_pointer(steps), node.treatment.reason)
 
 
 def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
@@ -196,7 +220,7 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     yield from secret_violations(spec)
     roles = spec.acceptedResourceRoles
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
-        path = "/scheduling/placement" * isinstance(spec, Pod) + "/acceptedResourceRoles"
+        path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
         offered = " or ".join(dict.fromkeys(("*", setup.role)))
         yield Violation(path, f"this Marathon is never offered resources of {', '.join(roles)}; add {offered}")
     if isinstance(spec, Pod):

@@ -273,11 +273,14 @@ class ResourceLimits(msgspec.Struct, frozen=True):
         return self.cpus is not None or self.mem is not None
 
 
-class AppVersionInfo(msgspec.Struct, frozen=True):
+class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     """Times of the last change of the number of instances, and of the last change of anything else."""
 
     lastScalingAt: str
     lastConfigChangeAt: str
+    hashedName: bool = False
+    """Stored, but not shown: the id is too long for a DNS label, and the app never had the name that releases before
+    0.4 made by cutting it off."""
 
 
 class App(msgspec.Struct, frozen=True):

@@ -7,6 +7,7 @@ defaults.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Literal, get_args
@@ -309,9 +310,23 @@ def _container(form: ContainerForm, app: AppForm) -> Container:
         "DOCKER" if _engine(form) == "DOCKER" else "MESOS",
         docker=msgspec.convert(form.docker, Docker, from_attributes=True) if form.docker else None,
         appc=form.appc,
-        volumes=tuple(msgspec.convert(volume, AppVolume, from_attributes=True) for volume in form.volumes),
+        volumes=_volumes(form),
         portMappings=ports,
     )
+
+
+def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
+    """With an image, a persistent volume at an absolute path is short for Marathon's two entries: the volume in the
+    sandbox, and its mount. Only those are stored. The mounts come last, so that errors keep their indexes."""
+    volumes, mounts = [], []
+    for written in form.volumes:
+        volume = msgspec.convert(written, AppVolume, from_attributes=True)
+        name = "-".join(re.findall(r"[\w.-]+", volume.containerPath))
+        if form.docker and volume.persistent and volume.containerPath.startswith("/") and name:
+            mounts.append(AppVolume(volume.containerPath, volume.mode, hostPath=name))
+            volume = msgspec.structs.replace(volume, containerPath=name)
+        volumes.append(volume)
+    return (*volumes, *mounts)
 
 
 def _with_defaults(app: App, form: AppForm, network_name: str | None) -> App:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import msgspec
 
+from mesosctl.marathon_model.answers.verdict import Code
+
 
 class Violation(msgspec.Struct, frozen=True, order=True):
     """A rule that a definition breaks."""
@@ -29,9 +31,32 @@ class Violation(msgspec.Struct, frozen=True, order=True):
 class ModelError(Exception):
     """Base class of the errors in this module."""
 
+    status: int
+    """Of the HTTP answer."""
+    code: Code
+    violations: tuple[Violation, ...]
+
+    def body(self) -> dict[str, object]:
+        """The answer in Marathon's JSON."""
+        raise NotImplementedError
+
+
+class RefusedEdit(ModelError):
+    """A change is refused for another reason than the fields of a definition."""
+
+    def __init__(self, status: int, code: Code, message: str, fix: str = "") -> None:
+        super().__init__(message)
+        self.status, self.code = status, code
+        self.violations = (Violation("/", message, fix=fix),)
+
+    def body(self) -> dict[str, object]:
+        return {"message": str(self)}
+
 
 class ValidationError(ModelError):
-    """A definition can be read, but breaks rules (422)."""
+    """A definition can be read, but breaks rules."""
+
+    status, code = 422, Code.INVALID
 
     def __init__(self, *violations: Violation) -> None:
         super().__init__("; ".join(f"{violation.path}: {violation.text}" for violation in violations))
@@ -43,11 +68,13 @@ class ValidationError(ModelError):
 
 
 class InvalidJson(ModelError):
-    """JSON does not have the form of a definition: a wrong type, or a missing field (400)."""
+    """JSON does not have the form of a definition: a wrong type, or a missing field."""
+
+    status, code = 400, Code.UNREADABLE
 
     def __init__(self, *details: Violation) -> None:
         super().__init__("; ".join(f"{detail.path}: {detail.text}" for detail in details))
-        self.details = details
+        self.violations = self.details = details
 
     def body(self) -> dict[str, object]:
         """The answer in Marathon's JSON."""

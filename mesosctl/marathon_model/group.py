@@ -7,7 +7,7 @@ A tree is never changed: functions return a new one, which shares everything tha
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Iterable, Iterator
 from typing import TypeAlias, TypeVar
 
 import msgspec
@@ -93,6 +93,11 @@ def run_specs(group: Group) -> dict[str, RunSpec]:
     return {**apps(group), **pods(group)}
 
 
+def find_spec(root: Group, id: str) -> RunSpec | None:
+    """The app or pod with this id."""
+    return find_app(root, id) or find_pod(root, id)
+
+
 def with_instances(spec: RunSpec, count: int) -> RunSpec:
     """The app or pod with another number of instances."""
     if isinstance(spec, Pod):
@@ -140,6 +145,43 @@ def put(root: Group, item: App | Pod | Group) -> Group:
     return _replace(root, groups={**root.groups, item.id: item})
 
 
+def put_all(root: Group, specs: Iterable[RunSpec]) -> Group:
+    """The same for many apps and pods below `root`, without copying a group once for each of them."""
+    own_apps, own_pods = dict(root.apps), dict(root.pods)
+    deeper: dict[str, list[RunSpec]] = {}
+    for spec in specs:
+        step = child_of(root.id, spec.id)
+        if step is None:
+            raise ValueError(f"{spec.id} is not below {root.id}")
+        if step != spec.id:
+            deeper.setdefault(step, []).append(spec)
+        elif isinstance(spec, App):
+            own_apps[spec.id] = spec
+        else:
+            own_pods[spec.id] = spec
+    changed = {
+        id: put_all(root.groups.get(id) or Group(id, version=members[0].version), members)
+        for id, members in deeper.items()
+    }
+    return _replace(root, apps=own_apps, pods=own_pods, groups=root.groups | changed)
+
+
+def touched(old: Group, new: Group) -> dict[str, tuple[RunSpec | None, RunSpec | None]]:
+    """The apps and pods that two trees do not share, by id, before and after. They may still be equal."""
+    before, after = dict(_unshared(old, new)), dict(_unshared(new, old))
+    ids = sorted(id for id in before.keys() | after.keys() if before.get(id) is not after.get(id))
+    return {id: (before.get(id), after.get(id)) for id in ids}
+
+
+def _unshared(group: Group, other: Group | None) -> Iterator[tuple[str, RunSpec]]:
+    """The apps and pods of a tree, except those in groups that it shares with another tree."""
+    if group is not other:
+        yield from group.apps.items()
+        yield from group.pods.items()
+        for id, child in group.groups.items():
+            yield from _unshared(child, other.groups.get(id) if other else None)
+
+
 def remove(root: Group, id: str) -> Group:
     """The tree without the app, pod or group with this id."""
     if id == root.id:
@@ -168,10 +210,10 @@ def dependencies(root: Group) -> dict[str, frozenset[str]]:
         if group.dependencies:
             for id in (*apps(group), *pods(group)):
                 ids_of[id] |= frozenset(group.dependencies)
-    return {
-        id: frozenset(other for one in ids for other in _matching(one, ids_of)) if ids else ids
-        for id, ids in ids_of.items()
-    }
+    targets = {target for ids in ids_of.values() for target in ids}
+    members = {target: _members(root, target) for target in targets}
+    resolved = {ids: frozenset(other for target in ids for other in members[target]) for ids in set(ids_of.values())}
+    return {id: resolved[ids] for id, ids in ids_of.items()}
 
 
 def dependency_order(root: Group) -> list[tuple[str, ...]]:
@@ -213,5 +255,9 @@ def _order(waits_for: dict[str, frozenset[str]]) -> list[tuple[str, ...]]:
     return order
 
 
-def _matching(id: str, known: Collection[str]) -> list[str]:
-    return [id] if id in known else [app for app in known if below(id, app)]
+def _members(root: Group, id: str) -> tuple[str, ...]:
+    """The apps and pods that a dependency on this id stands for."""
+    if find_spec(root, id):
+        return (id,)
+    group = find_group(root, id)
+    return tuple(run_specs(group)) if group else ()

@@ -248,8 +248,8 @@ def exposure(app: App) -> Exposure:
 
 def pod_problems(pod: Pod) -> list[str]:
     """marathon-lb has no conventions for pods, so their labels have no meaning."""
-    parts = (pod, *pod.containers, *pod.endpoints)
-    if any(name.startswith("HAPROXY_") for part in parts for name in part.labels):
+    labels = [pod.labels, *(container.labels for container in pod.containers), *(port.labels for port in pod.endpoints)]
+    if any(name.startswith("HAPROXY_") for names in labels for name in names):
         return ["its HAPROXY_ labels are ignored: the ingress serves apps, not pods"]
     return []
 

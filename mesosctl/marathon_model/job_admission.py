@@ -3,17 +3,20 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from functools import partial
 
 import msgspec
 
 from mesosctl.marathon_model.admission import COMMENTS, Setup, admit
+from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app_parser import parse_app
 from mesosctl.marathon_model.errors import InvalidJson, ValidationError, Violation
-from mesosctl.marathon_model.job import JobSchedule, JobSpec, app_form
+from mesosctl.marathon_model.job import JobSchedule, JobSpec, app_form, job_app
 from mesosctl.marathon_model.json_reader import read
-from mesosctl.marathon_model.validation import NAME, numbers
+from mesosctl.marathon_model.mistakes.vocabulary import job_field_advice
+from mesosctl.marathon_model.validation import NAME, NO_COMMAND, numbers
+from mesosctl.marathon_model.validation_limits import excess
 
 _LONGEST_ID = 198
 _READ_ONLY = re.compile(r"/(activeRuns|history|historySummary|nextRunAt|schedules\(\d+\)/nextRunAt)")
@@ -28,22 +31,24 @@ _PLACES = {
     "/labels": "/labels",
 }
 """Fields of an app, and where a job has them. The others are below `run`."""
+_NO_COMMAND = Violation("/run", "needs either cmd or args, or an image")
 _replace = msgspec.structs.replace
 
 
-def admit_job(raw: object, setup: Setup) -> JobSpec:
+def admit_job(raw: object, setup: Setup, old: JobSpec | None = None) -> JobSpec:
     """Raises InvalidJson and ValidationError. The caller checks the cron line and the time zone."""
     job = read(raw, JobSpec)
+    if too_large := excess(job, setup.limits, old):
+        raise ValidationError(*too_large)
     violations = [*_unknown(raw, msgspec.to_builtins(job), ""), *_violations(job)]
     form = app_form(job)
     parse = partial(parse_app, form, network_name=setup.network_name)
     try:
-        admit("app", form, parse, setup)
+        admit("app", form, parse, setup, job_app(old) if old else None)
     except (InvalidJson, ValidationError) as error:
-        named = {each.path for each in violations}
-        of_app = error.details if isinstance(error, InvalidJson) else error.violations
         # A job has its own rules for ids, and stricter minima.
-        violations += [each for each in in_job(job, of_app) if each.path not in ("/run/id", *named)]
+        named = {"/run/id", *(violation.path for violation in violations)}
+        violations += [violation for violation in in_job(job, error.violations) if violation.path not in named]
     if violations:
         raise ValidationError(*violations)
     # The name of the default network is stored, because the next leader may have another.
@@ -60,14 +65,17 @@ def admit_schedule(raw: object) -> JobSchedule:
 
 def in_job(job: JobSpec, violations: Iterable[Violation]) -> list[Violation]:
     """Violations of a job's app, with the paths of the job."""
-    moved = []
-    for each in violations:
-        field = next((field for field in _PLACES if each.path.startswith(field)), "")
-        place = _PLACES.get(field, "/run").format(image="ucr" if job.run.ucr else "docker")
-        is_command = each.message.startswith("AppDefinition must either")
-        message = "needs either cmd or args, or an image" if is_command else each.message
-        moved.append(Violation((place + each.path.removeprefix(field)).rstrip("/"), message))
-    return moved
+    return [
+        _NO_COMMAND if violation == NO_COMMAND else _replace(violation, path=job_field(job, violation.path))
+        for violation in violations
+    ]
+
+
+def job_field(job: JobSpec, app_field: str) -> str:
+    """Where a job has this field of its app."""
+    prefix = next((prefix for prefix in _PLACES if app_field.startswith(prefix)), "")
+    place = _PLACES.get(prefix, "/run").format(image="ucr" if job.run.ucr else "docker")
+    return (place + app_field.removeprefix(prefix)).rstrip("/")
 
 
 def _violations(job: JobSpec) -> Iterator[Violation]:
@@ -103,11 +111,4 @@ def _unknown(raw: object, known: object, path: str) -> Iterator[Violation]:
             elif place in _REFUSED:
                 yield from [Violation(place, _REFUSED[place])] if value else ()
             elif value is not None and not name.startswith(COMMENTS) and not _READ_ONLY.fullmatch(place):
-                yield Violation(place, f"is not a known field{_suggestion(name, known.keys())}")
-
-
-def _suggestion(name: str, known: Collection[str]) -> str:
-    import difflib
-
-    near = difflib.get_close_matches(name, known, 1)
-    return f"; did you mean {near[0]}?" if near else ""
+                yield Violation(place, "is not a known field", Code.UNKNOWN_FIELD, job_field_advice(name, known))

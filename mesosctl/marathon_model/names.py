@@ -11,13 +11,14 @@ import functools
 import hashlib
 import re
 from collections.abc import Callable, Iterable, Iterator
+from itertools import chain
 from typing import Annotated, Literal, NamedTuple
 
 import msgspec
 from msgspec import Meta
 
 from mesosctl.marathon_model.app import App, PortDefinition, PortMapping
-from mesosctl.marathon_model.group import RunSpec, below, parent
+from mesosctl.marathon_model.group import ROOT, RunSpec, below, parent
 from mesosctl.marathon_model.ingress import PortNumber, Upstream
 from mesosctl.marathon_model.pod import PodEndpoint
 
@@ -30,6 +31,12 @@ _LONGEST = 150
 _NAME = re.compile(rf"\A{_LABEL}(?:\.{_LABEL})*\Z")
 DnsLabel = Annotated[str, Meta(pattern=rf"\A{_LABEL}\Z")]
 RelativeName = Annotated[str, Meta(pattern=_NAME.pattern, max_length=_LONGEST)]
+_LONGEST_LABEL = 63
+_LONGEST_TOP_GROUP = 24
+"""Characters of the top group that a shortened name keeps."""
+_TASK_NAME = re.compile(r"(?P<app>.+)-[13-9a-km-uw-z]{5}-s[0-9]+")
+_KEPT_IN_TASK_NAME = 35
+"""So many characters of an app's name are never cut off in the names of its tasks."""
 _Z_BASE_32 = str.maketrans("ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", "ybndrfg8ejkmcpqxot1uwisza345h769")
 
 
@@ -86,6 +93,19 @@ class VipLabel(NamedTuple):
     port_index: int
 
 
+class VipFault(NamedTuple):
+    """A label that gives no VIP."""
+
+    label: str
+    port_index: int
+    reason: str
+
+    def __str__(self) -> str:
+        return (
+            f"{re.sub(r'[^A-Za-z0-9_]', '?', self.label[:40])} of port {self.port_index} is not served: {self.reason}"
+        )
+
+
 class NameClaim(NamedTuple):
     """A name that an app asks for. Only claims with equal `sharing` can have the same name."""
 
@@ -100,53 +120,117 @@ def ports_of(spec: RunSpec) -> tuple[PortDefinition | PortMapping | PodEndpoint,
     return tuple(spec.ports) if isinstance(spec, App) else spec.endpoints
 
 
+def port_field(spec: RunSpec, index: int) -> str:
+    """The place of the port with this index."""
+    if isinstance(spec, App):
+        return f"/portDefinitions({index})" if spec.network == "host" else f"/container/portMappings({index})"
+    for number, container in enumerate(spec.containers):
+        if index < len(container.endpoints):
+            return f"/containers({number})/endpoints({index})"
+        index -= len(container.endpoints)
+    return "/containers"
+
+
 def label(text: str) -> str:
-    """`web.shop` as `web-shop`; "" if nothing is left."""
-    return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")[:63].rstrip("-")
+    """`web.shop` as `web-shop`, cut off if it is too long; "" if nothing is left."""
+    return _dashed(text)[:_LONGEST_LABEL].rstrip("-")
+
+
+def _dashed(text: str) -> str:
+    return re.sub(r"[^a-z0-9-]", "", re.sub(r"[._]", "-", text.lower())).strip("-")
+
+
+def _dotted(id: str) -> str:
+    return ".".join(reversed(id.strip("/").split("/")))
 
 
 def _is_name(text: str) -> bool:
     return len(text) <= _LONGEST and bool(_NAME.match(text))
 
 
+def _digest(text: str, length: int) -> str:
+    digest = hashlib.sha1(text.encode(), usedforsecurity=False).digest()
+    return base64.b32encode(digest).decode()[:length].translate(_Z_BASE_32)
+
+
+def is_shortened(id: str) -> bool:
+    """Whether an id is too long for one label of a DNS name."""
+    return len(id) - 1 > _LONGEST_LABEL
+
+
 def app_names(id: str) -> tuple[str, ...]:
-    """`/shop/web` is `web-shop` and `web.shop`."""
-    dotted = ".".join(reversed(id.strip("/").split("/")))
-    return tuple(filter(_is_name, dict.fromkeys((label(dotted), dotted))))
+    """`/shop/web` is `web-shop` and `web.shop`.
+
+    A name that must be shortened still ends with its top group, so that it cannot be one of another group's, and gets
+    a hash of the id, so that it stays unique: `web-of-a-long-na-HASH-shop`.
+    """
+    dashed = _dashed(_dotted(id))
+    if is_shortened(id):
+        top_group = _dashed(id.split("/")[1])[-_LONGEST_TOP_GROUP:].lstrip("-") if parent(id) != ROOT else ""
+        end = f"-{_digest(id, 10)}-{top_group}".rstrip("-")
+        dashed = dashed[: _LONGEST_LABEL - len(end)].rstrip("-") + end
+    return tuple(filter(_is_name, dict.fromkeys((dashed, _dotted(id)))))
+
+
+def keeps_cut_name(spec: RunSpec) -> bool:
+    """Whether a release before 0.4 has stored it, and given it a name that was simply cut off."""
+    is_stored = bool(spec.version)
+    return is_shortened(spec.id) and is_stored and not (spec.versionInfo and spec.versionInfo.hashedName)
+
+
+def names_of(spec: RunSpec) -> tuple[str, ...]:
+    """The names that an app or a pod asks for."""
+    cut = (label(_dotted(spec.id)),) if keeps_cut_name(spec) else ()
+    return (*cut, *app_names(spec.id))
 
 
 @functools.lru_cache(maxsize=2**16)
 def task_name(app_id: str, task_id: str, agent_id: str) -> str:
     """`web-shop-HASH-s0`."""
-    digest = hashlib.sha1(task_id.encode(), usedforsecurity=False).digest()
-    end = f"-{base64.b32encode(digest).decode()[:5].translate(_Z_BASE_32)}-{label(agent_id.rpartition('-')[2])[:20]}"
-    return label("".join(app_names(app_id)[:1])[: 63 - len(end)] + end)
+    end = f"-{_digest(task_id, 5)}-{label(agent_id.rpartition('-')[2])[:20]}"
+    return label(label(_dotted(app_id))[: _LONGEST_LABEL - len(end)] + end)
 
 
 def vip_labels(spec: RunSpec) -> tuple[list[VipLabel], list[str]]:
     """The VIPs of an app or a pod, and the reasons why other labels give none."""
-    vips, problems = list[VipLabel](), list[str]()
+    read = list(_read_vips(spec))
+    return [vip for vip in read if isinstance(vip, VipLabel)], [str(vip) for vip in read if isinstance(vip, VipFault)]
+
+
+def vip_faults(spec: RunSpec) -> Iterator[VipFault]:
+    return (vip for vip in _read_vips(spec) if isinstance(vip, VipFault))
+
+
+def _read_vips(spec: RunSpec) -> Iterator[VipLabel | VipFault]:
     for index, port in enumerate(ports_of(spec)):
         for key in sorted(key for key in port.labels if key.upper().startswith("VIP")):
             path, _, number = port.labels[key].strip().lower().rpartition(":")
-            name, reason = path.replace("/", ""), ""
+            name = path.replace("/", "")
             if re.fullmatch(r"[0-9.]+|\[?[0-9a-f]*:[0-9a-f:.]*\]?", path):
-                reason = "fixed addresses are not supported; use a name, such as /shop/db:5432"
+                yield VipFault(key, index, "fixed addresses are not supported; use a name, such as /shop/db:5432")
             elif not (_is_name(name) and re.fullmatch(r"[0-9]{1,5}", number) and 0 < int(number) < 2**16):
-                reason = "it must be a name and a port, such as /shop/db:5432"
+                yield VipFault(key, index, "it must be a name and a port, such as /shop/db:5432")
             elif "tcp" not in port.protocol:
-                reason = "only TCP is supported"
+                yield VipFault(key, index, "only TCP is supported")
             else:
-                vips.append(VipLabel(name, int(number), f"/{path.lstrip('/')}", index))
-            if reason:
-                problems.append(f"{re.sub(r'[^A-Za-z0-9_]', '?', key[:40])} of port {index} is not served: {reason}")
-    return vips, problems
+                yield VipLabel(name, int(number), f"/{path.lstrip('/')}", index)
+
+
+def foreign_vips(old: RunSpec | None, new: RunSpec, is_own: Callable[[str], bool]) -> Iterator[VipLabel]:
+    """The VIPs that a change adds although their paths are outside the caller's groups.
+
+    `shopdb` in the app `/shop/db` is only another way to write `/shop/db`.
+    """
+    held = {vip.name for vip in vip_labels(old)[0]} if old else set()
+    for vip in vip_labels(new)[0]:
+        if vip.name not in held and not is_own(vip.path) and vip.name != new.id.replace("/", ""):
+            yield vip
 
 
 def claims(spec: RunSpec) -> set[NameClaim]:
     """Apps of one group can share a VIP, for example a blue and a green version."""
     top = f"/{spec.id.split('/')[1]}"
-    return {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in app_names(spec.id)} | {
+    return {NameClaim(f"{name}.{DOMAIN}", spec.id, (spec.id,)) for name in names_of(spec)} | {
         NameClaim(
             f"{vip.name}.{VIP_DOMAIN}",
             spec.id,
@@ -164,8 +248,12 @@ def lost_names(specs: Iterable[RunSpec]) -> dict[str, dict[str, str]]:
     nor a new leader moves a name: `/shop/web` has `web-shop` before `/web-shop` does.
     """
     holders, lost = dict[str, NameClaim](), dict[str, dict[str, str]]()
-    wishes = (claim for spec in specs for claim in claims(spec))
-    for claim in sorted(wishes, key=lambda each: (each.is_foreign, -each.app.count("/"), each.app, each)):
+    every = list(specs)
+    wishes, task_owners = (claim for spec in every for claim in claims(spec)), _task_owners(every)
+    for claim in sorted(wishes, key=lambda wish: (wish.is_foreign, -wish.app.count("/"), wish.app, wish)):
+        if owner := _task_owner(claim, task_owners):
+            lost.setdefault(claim.app, {})[claim.name] = owner
+            continue
         holder = holders.setdefault(claim.name, claim)
         if holder.sharing != claim.sharing and holder.app != claim.app:
             lost.setdefault(claim.app, {})[claim.name] = holder.app
@@ -179,11 +267,31 @@ def taken_names(
 
     Apps can share a VIP only if the caller may change both (`is_own`).
     """
-    wishes: dict[str, list[NameClaim]] = {}
-    for old, new in changed:
-        for claim in sorted(claims(new) - (claims(old) if old else set())):
-            wishes.setdefault(claim.name, []).append(claim)
-    for other in (claim for spec in (specs if wishes else ()) for claim in sorted(claims(spec))):
-        for claim in wishes.get(other.name, ()):
-            if other.app != claim.app and (other.sharing != claim.sharing or not is_own(other.app)):
-                yield claim.app, claim.name, other.app
+    wishes = [claim for old, new in changed for claim in sorted(claims(new) - (claims(old) if old else set()))]
+    if not wishes:
+        return
+    every = list(specs)
+    holders: dict[str, dict[tuple[str, ...], str]] = {}  # by name, the first app of each way to share it
+    foreign: dict[str, str] = {}
+    for claim in (claim for spec in every for claim in sorted(claims(spec))):
+        holders.setdefault(claim.name, {}).setdefault(claim.sharing, claim.app)
+        if not is_own(claim.app):
+            foreign.setdefault(claim.name, claim.app)
+    task_owners = _task_owners(every)
+    for wish in wishes:
+        rivals = (app for sharing, app in holders.get(wish.name, {}).items() if sharing != wish.sharing)
+        candidates = chain(rivals, (foreign.get(wish.name), _task_owner(wish, task_owners)))
+        if holder := next((app for app in candidates if app and app != wish.app), None):
+            yield wish.app, wish.name, holder
+
+
+def _task_owners(specs: Iterable[RunSpec]) -> dict[str, str]:
+    """The ids of apps and pods, by the beginning of their tasks' names."""
+    return {label(_dotted(spec.id))[:_KEPT_IN_TASK_NAME].rstrip("-"): spec.id for spec in specs}
+
+
+def _task_owner(claim: NameClaim, owners: dict[str, str]) -> str | None:
+    """The app in another top group whose task could have this name."""
+    match = _TASK_NAME.fullmatch(claim.name.removesuffix(f".{DOMAIN}"))
+    owner = owners.get(match["app"][:_KEPT_IN_TASK_NAME].rstrip("-")) if match else None
+    return owner if owner and owner.split("/")[1] != claim.app.split("/")[1] else None

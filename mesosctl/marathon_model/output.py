@@ -13,6 +13,7 @@ import msgspec
 from mesosctl.marathon_model.app import (
     App,
     AppHealthCheck,
+    AppVersionInfo,
     Constraint,
     Container,
     Docker,
@@ -77,6 +78,8 @@ def _value(value: object) -> object:
             del made["ipProtocol"]
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
             del made["portIndex"]
+        elif isinstance(value, AppVersionInfo):
+            del made["hashedName"]
         return made
     if isinstance(value, tuple):
         return [_value(item) for item in value]

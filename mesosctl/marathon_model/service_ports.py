@@ -12,7 +12,7 @@ import msgspec
 
 from mesosctl.marathon_model.app import App, PortDefinition, PortMapping
 from mesosctl.marathon_model.errors import ValidationError, Violation
-from mesosctl.marathon_model.group import Group, apps, put
+from mesosctl.marathon_model.group import Group, apps, put_all
 from mesosctl.marathon_model.ingress import labelled_ports
 
 MAX_PORT = 2**16
@@ -33,9 +33,7 @@ def assign_service_ports(old: Group, new: Group, low: int, high: int) -> Group:
     used.update(port for ports in kept.values() for port in ports)
     used.update(port for app in every.values() for port in labelled_ports(app))
     free = (port for port in range(low, high) if port not in used)
-    for app in waiting:
-        new = put(new, _assign(app, itertools.chain(kept[app.id], free)))
-    return new
+    return put_all(new, [_assign(app, itertools.chain(kept[app.id], free)) for app in waiting])
 
 
 def keep_service_ports(old: App, new: App) -> App:

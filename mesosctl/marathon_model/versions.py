@@ -15,6 +15,7 @@ import msgspec
 
 from mesosctl.marathon_model.app import AppVersionInfo
 from mesosctl.marathon_model.group import Group, RunSpec
+from mesosctl.marathon_model.names import is_shortened, keeps_cut_name
 from mesosctl.marathon_model.pod import Pod
 
 _replace = msgspec.structs.replace
@@ -97,14 +98,17 @@ def versioned(
 def _versioned(
     before: _Spec | None, spec: _Spec, version: str, restart: Collection[str], returned: Collection[str]
 ) -> _Spec:
-    if spec.id in restart:
-        return _replace(spec, version=version, versionInfo=AppVersionInfo(version, version))
-    if spec is before:
+    if spec is before and spec.id not in restart:
         return spec
-    if spec.id in returned:
-        return _replace(spec, version=version, versionInfo=AppVersionInfo(version, config_version(spec)))
-    if before is None or before.versionInfo is None or not same_config(before, spec):
-        return _replace(spec, version=version, versionInfo=AppVersionInfo(version, version))
-    if before.instances != spec.instances:
-        return _replace(spec, version=version, versionInfo=AppVersionInfo(version, config_version(before)))
-    return before
+    if spec.id in restart:
+        configured = version
+    elif spec.id in returned:
+        configured = config_version(spec)
+    elif before is None or before.versionInfo is None or not same_config(before, spec):
+        configured = version
+    elif before.instances != spec.instances:
+        configured = config_version(before)
+    else:
+        return before
+    has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
+    return _replace(spec, version=version, versionInfo=AppVersionInfo(version, configured, has_hashed_name))

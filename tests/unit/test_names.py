@@ -64,7 +64,7 @@ def settings(tmp_path):
         ("/web", ("web",)),
         ("/shop/web", ("web-shop", "web.shop")),
         ("/shop/web.v2", ("web-v2-shop", "web.v2.shop")),
-        (f"/shop/{'a' * 70}", ("a" * 63,)),
+        (f"/shop/{'a' * 70}", (f"{'a' * 47}-8soyhtfh57-shop",)),
     ],
 )
 def test_names_are_those_of_mesos_dns(id, names):

@@ -9,6 +9,7 @@ from aiohttp import web
 
 from mesosctl.marathon_model import App, apps, find_group
 from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, deployed, flag, long_answer
 from mesosctl.runtime.marathon.api.conventions import wants_text
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app, unknown_group, unknown_task
@@ -51,7 +52,7 @@ class AppTasks:
         scale, wipe = flag(request, "scale"), flag(request, "wipe")
         if scale and wipe:
             raise ApiError(400, "You cannot use scale and wipe at the same time.")
-        deployment = self._context.kill(request, instances, scale=scale, wipe=wipe)
+        deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else answer(request, killed)
 

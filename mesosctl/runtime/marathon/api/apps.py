@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 from collections.abc import Collection, Iterable
 from typing import Any
 
@@ -10,22 +9,16 @@ from aiohttp import web
 
 from mesosctl.marathon_model import (
     App,
-    Group,
     InvalidJson,
     Violation,
-    absolute,
-    admit,
     app_json,
     apps,
     find_app,
     find_group,
-    find_pod,
-    parse_app,
-    put,
-    remove,
-    update_app,
 )
+from mesosctl.marathon_model.edits import Edit, Presence, id_of
 from mesosctl.runtime.http.pieces import Later
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.app_tasks import AppTasks
 from mesosctl.runtime.marathon.api.context import (
     Context,
@@ -39,15 +32,13 @@ from mesosctl.runtime.marathon.api.context import (
 )
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app, unknown_group
 from mesosctl.runtime.marathon.api.paths import routes_below
-from mesosctl.runtime.marathon.api.redaction import without_url_logins
-from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.api.selectors import selector
 from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, app_view, embeds
 from mesosctl.runtime.marathon.core.structs import Deployment
+from mesosctl.runtime.url_secrets import without_url_secrets
 
 PATH = "/v2/apps"
 _ALL = "*"
-Raws = list[dict[str, Any]]
 
 
 class Apps:
@@ -80,7 +71,7 @@ class Apps:
         def view() -> object:
             found = [app for _, app in sorted(self._context.marathon.apps.items())]
             if cmd := request.query.get("cmd"):
-                found = [app for app in found if app.cmd and cmd.lower() in without_url_logins(app.cmd).lower()]
+                found = [app for app in found if app.cmd and cmd.lower() in without_url_secrets(app.cmd).lower()]
             if id := request.query.get("id"):
                 found = [app for app in found if id.lower() in app.id]
             if label := request.query.get("label"):
@@ -116,101 +107,56 @@ class Apps:
 
     async def create(self, request: web.Request) -> web.Response:
         raw = _object(await definition(request, "app"))
-        app = await beside(request, lambda: self._parsed(raw))
-        require_own(request, [app.id])
-
-        def change(root: Group) -> Group:
-            if find_app(root, app.id) is not None:
-                raise ApiError(409, f"An app with id [{app.id}] already exists.")
-            return self._put(root, app)
-
-        deployment = await self._context.update(request, change, posted=[app_json(app)])
-        made = find_app(deployment.target, app.id) or app
-        view = app_view(self._context, made, {COUNTS, TASKS})
+        id = id_of(raw)
+        deployment = await self._deploy(request, Edit("app", id, raw, Presence.NEW))
+        app = find_app(deployment.target, id)
+        assert app is not None
+        view = app_view(self._context, app, {COUNTS, TASKS})
         view["deployments"] = [{"id": deployment.id}]
-        return announce(answer(request, view, 201), deployment, f"{PATH}{app.id}")
+        return announce(answer(request, view, 201), deployment, f"{PATH}{id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
-        return await self._change_one(request, id, partial=flag(request, "partialUpdate", True), create=True)
+        return await self._change_one(request, id, Presence.ANY, is_partial=flag(request, "partialUpdate", True))
 
     async def patch(self, request: web.Request, id: str) -> web.Response:
-        return await self._change_one(request, id, partial=True, create=False)
+        return await self._change_one(request, id, Presence.EXISTING, is_partial=True)
 
     async def replace_many(self, request: web.Request) -> web.Response:
-        return await self._change_many(request, partial=flag(request, "partialUpdate", True), create=True)
+        return await self._change_many(request, Presence.ANY, is_partial=flag(request, "partialUpdate", True))
 
     async def patch_many(self, request: web.Request) -> web.Response:
-        return await self._change_many(request, partial=True, create=False)
+        return await self._change_many(request, Presence.EXISTING, is_partial=True)
 
     async def restart(self, request: web.Request, id: str) -> web.Response:
-        self._app(id)
-        deployment = await self._context.update(request, lambda root: root, restart=[id])
-        return deployed(request, deployment)
+        return deployed(request, await self._deploy(request, Edit("restart", id)))
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         self._app(id)
-        return deployed(request, await self._context.update(request, lambda root: remove(root, id)))
+        return deployed(request, await self._deploy(request, Edit("removal", id)))
 
-    async def _change_one(self, request: web.Request, id: str, *, partial: bool, create: bool) -> web.Response:
-        raw = _object(await definition(request, "app"))
-        raw = {**raw, "id": id}
-        is_new = find_app(self._context.marathon.root, id) is None
-        deployment = await self._change(request, [raw], partial=partial, create=create)
-        return deployed(request, deployment, 201 if is_new else 200, f"{PATH}{id}" if is_new else None)
+    async def _change_one(self, request: web.Request, id: str, presence: Presence, *, is_partial: bool) -> web.Response:
+        raw = _object(await definition(request, "app")) | {"id": id}
+        is_new = id not in self._context.marathon.apps
+        deployment = await self._deploy(request, Edit("app", id_of(raw), raw, presence, is_partial))
+        return deployed(request, deployment, 201, f"{PATH}{id}") if is_new else deployed(request, deployment)
 
-    async def _change_many(self, request: web.Request, *, partial: bool, create: bool) -> web.Response:
+    async def _change_many(self, request: web.Request, presence: Presence, *, is_partial: bool) -> web.Response:
         raws = await definition(request, "app")
         if not isinstance(raws, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
         raws = [_object(raw, f"/({index})") for index, raw in enumerate(raws)]
         for index, raw in enumerate(raws):
-            if not isinstance(raw.get("id"), str):
+            if not id_of(raw):
                 raise InvalidJson(Violation(f"/({index})/id", "error.path.missing"))
-        return deployed(request, await self._change(request, raws, partial=partial, create=create))
+        edits = [Edit("app", id_of(raw), raw, presence, is_partial) for raw in raws]
+        return deployed(request, await self._deploy(request, *edits))
 
-    async def _change(self, request: web.Request, raws: Raws, *, partial: bool, create: bool) -> Deployment:
-        """Change apps; each of `raws` has an id."""
-        require_own(request, [absolute(raw["id"]) for raw in raws])  # before errors can tell about other apps
-        posted: Raws = []
-
-        def change(root: Group) -> Group:
-            posted.clear()
-            for raw in raws:
-                app = self._changed(root, raw, partial=partial, create=create)
-                posted.append(app_json(app))
-                root = self._put(root, app)
-            return root
-
-        return await self._context.update(request, change, posted=posted)
-
-    def _changed(self, root: Group, raw: dict[str, Any], *, partial: bool, create: bool) -> App:
-        id = absolute(raw["id"])
-        old = find_app(root, id)
-        if set(raw) == {"id", "version"}:
-            return self._at(id, raw["version"])
-        if old is not None:
-            setup = self._context.setup
-            update = functools.partial(update_app, old, raw, partial=partial, network_name=setup.network_name)
-            return admit("app", raw, update, setup, old)
-        if not create:
-            raise unknown_app(id)
-        return self._parsed(raw)
-
-    def _parsed(self, raw: dict[str, Any]) -> App:
-        """Read and validate a new app. Raises InvalidJson, ValidationError."""
-        setup = self._context.setup
-        return admit("app", raw, lambda: parse_app(raw, network_name=setup.network_name), setup)
-
-    def _put(self, root: Group, app: App) -> Group:
-        """Raises ApiError if something else has this id, or if there are too many apps."""
-        if find_group(root, app.id) is not None:
-            raise ApiError(409, f"Group [{app.id}] already exists.")
-        if find_pod(root, app.id) is not None:
-            raise ApiError(409, f"A pod with id [{app.id}] already exists.")
-        most = self._context.flags.max_apps
-        if most is not None and find_app(root, app.id) is None and len(apps(root)) >= most:
-            raise ApiError(403, f"This Marathon allows at most {most} apps (--max_apps)")
-        return put(root, app)
+    async def _deploy(self, request: web.Request, *edits: Edit) -> Deployment:
+        deployment, written = await TreeAdmission(self._context, request).deploy(*edits)
+        sender = {"clientIp": request.remote or "", "uri": request.path}
+        for posted in await beside(request, lambda: [app_json(app) for app in written if isinstance(app, App)]):
+            self._context.bus.say("api_post_event", **sender, appDefinition=posted)
+        return deployment
 
     def _views(self, found: Iterable[App], embed: Collection[str]) -> Later[App]:
         return Later(lambda app: app_view(self._context, app, embed), found)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cached_property
 from itertools import islice
@@ -13,37 +13,23 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.marathon_model import (
-    Group,
-    RunSpec,
     Setup,
     ValidationError,
     Violation,
-    run_specs,
-    same_config,
     unknown_fields,
 )
 from mesosctl.marathon_model.field_table import Kind
-from mesosctl.marathon_model.secrets import secret_violations
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.answers import body_response, long_response
-from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.pieces import Shared, json_parts
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon import options
 from mesosctl.runtime.marathon.api.compatibility import WARNINGS, for_client
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.rights import (
-    require_change,
-    require_free_dns_names,
-    require_free_names,
-    require_override,
-    require_own,
-    require_own_secrets,
-)
 from mesosctl.runtime.marathon.api.traffic import Traffic
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.structs import Deployment, Instance
+from mesosctl.runtime.marathon.core.structs import Deployment
 from mesosctl.runtime.marathon.core.task_users import TaskUsers
 from mesosctl.runtime.marathon.event_bus import Bus
 from mesosctl.runtime.marathon.event_callbacks import Callbacks
@@ -99,81 +85,6 @@ class Context:
     @property
     def archive(self) -> Archive:
         return self.writer.archive
-
-    def permitted(self, request: web.Request, old: Group, new: Group, restart: Iterable[str] = ()) -> Group:
-        """The new tree, if the caller may make this change. Raises ApiError."""
-        touched = require_change(request, old, new, self.task_users)
-        require_free_names(request, old, new, has_ingress=self.marathon.has_ingress)
-        require_free_dns_names(request, old, new, has_names=self.marathon.has_names)
-        if flag(request, "force"):
-            require_override(request, self.marathon, [*touched, *restart])
-        return new
-
-    def require_secrets(self, request: web.Request, spec: RunSpec) -> None:
-        """Refuse a definition whose secrets are malformed, out of its reach, not the caller's, or unavailable.
-
-        Raises ApiError and ValidationError. Only a caller who may use a secret learns whether it exists.
-        """
-        if violations := [*secret_violations(spec)]:
-            raise ValidationError(*violations)
-        require_own_secrets(request, spec)
-        if violations := [*self.marathon.secrets.violations(spec)]:
-            raise ValidationError(*violations)
-
-    def _checked(self, request: web.Request, old: Group, new: Group, restart: Iterable[str]) -> Group:
-        """The new tree, if it is permitted and would not replace instances with ones that cannot get their secrets."""
-        self.permitted(request, old, new, restart)
-        for id, spec in run_specs(new).items():
-            before = self.marathon.specs.get(id)
-            is_replaced = spec.secrets and (before is None or id in restart or not same_config(before, spec))
-            if is_replaced and (violations := [*self.marathon.secrets.violations(spec)]):
-                raise ValidationError(*violations)
-        return new
-
-    def kill(
-        self, request: web.Request, instances: Collection[Instance], *, scale: bool = False, wipe: bool = False
-    ) -> Deployment | None:
-        """Kill instances as `Marathon.kill` does, if the caller may. Raises ApiError."""
-        apps, force = sorted({each.app_id for each in instances}), flag(request, "force")
-        require_own(request, apps)
-        if scale and force:
-            require_override(request, self.marathon, apps)
-        ids = [each.id for each in instances]
-        return self.marathon.kill(ids, scale=scale, wipe=wipe, force=force, by=caller(request))
-
-    async def update(
-        self,
-        request: web.Request,
-        change: Callable[[Group], Group],
-        *,
-        restart: Iterable[str] = (),
-        kills: Mapping[str, Iterable[str]] | None = None,
-        posted: Sequence[object] = (),
-    ) -> Deployment:
-        """Deploy a change, and return once it is stored.
-
-        `change` may be called in another thread, and again for another tree. `posted` are definitions to report as
-        events; `change` may add to them.
-        """
-        self.updates += 1
-        try:
-            async with self.changes:
-                root = self.marathon.root
-                changed = await beside(request, lambda: change(root))
-                deployment = self.marathon.update_root(
-                    lambda now: self._checked(request, now, changed if now is root else change(now), restart),
-                    force=flag(request, "force"),
-                    restart=restart,
-                    kills=kills,
-                    by=caller(request),
-                )
-        finally:
-            self.updates -= 1
-        log_now(request)  # the change is made even if the client does not wait for the answer
-        for definition in posted:
-            self.bus.say("api_post_event", clientIp=request.remote or "", uri=request.path, appDefinition=definition)
-        await self.writer.flush()
-        return deployment
 
 
 async def body(request: web.Request) -> Any:

@@ -9,10 +9,9 @@ from aiohttp import web
 
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
-from mesosctl.runtime.marathon.api.context import Context, caller, deployed, flag, long_answer
-from mesosctl.runtime.marathon.api.rights import require_own
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
+from mesosctl.runtime.marathon.api.context import Context, deployed, long_answer
 from mesosctl.runtime.marathon.api.views import readiness_view
-from mesosctl.runtime.marathon.core.deployments import reverted
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Progress, Step
 
@@ -37,12 +36,7 @@ class DeploymentRoutes:
         return await long_answer(self._context, request, view)
 
     async def cancel(self, request: web.Request) -> web.Response:
-        marathon, id, force = self._context.marathon, request.match_info["id"], flag(request, "force")
-        for running in (each.deployment for each in marathon.deployments if each.deployment.id == id):
-            require_own(request, running.affected)
-            if not force:
-                self._context.permitted(request, marathon.root, reverted(marathon.root, running))
-        deployment = marathon.cancel(id, force=force, by=caller(request))
+        deployment = TreeAdmission(self._context, request).cancel(request.match_info["id"])
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else empty_response(202)
 

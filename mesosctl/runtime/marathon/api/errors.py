@@ -9,11 +9,13 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from mesosctl.marathon_model import InvalidJson, ValidationError
+from mesosctl.marathon_model import ModelError
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, UnknownDeploymentError
 from mesosctl.runtime.protocol.errors import Refusal
 
 log = logging.getLogger(__name__)
+
+TOO_MANY_DEPLOYMENTS = "Max number of running deployments reached: try again later"
 
 
 class ApiError(Exception):
@@ -43,10 +45,8 @@ async def json_errors(request: web.Request, handler: Handler) -> web.StreamRespo
         return _answer(error.status, error.body)
     except Refusal as refusal:
         return _answer(refusal.status, {"message": refusal.text})
-    except ValidationError as error:
-        return _answer(422, error.body())
-    except InvalidJson as error:
-        return _answer(400, error.body())
+    except ModelError as error:
+        return _answer(error.status, error.body())
     except LockedError as error:
         message = (
             "App is locked by one or more deployments. Override with the option '?force=true'."
@@ -54,7 +54,7 @@ async def json_errors(request: web.Request, handler: Handler) -> web.StreamRespo
         )
         return _answer(409, {"message": message, "deployments": [{"id": id} for id in error.deployments]})
     except TooManyDeploymentsError:
-        return _answer(403, {"message": "Max number of running deployments reached: try again later"})
+        return _answer(403, {"message": TOO_MANY_DEPLOYMENTS})
     except UnknownDeploymentError as error:
         return _answer(404, {"message": f"DeploymentPlan {error} does not exist"})
     except web.HTTPNotFound:

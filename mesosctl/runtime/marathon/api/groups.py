@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Collection
 from typing import Any
 
@@ -12,33 +11,24 @@ from mesosctl.marathon_model import (
     Group,
     InvalidJson,
     Pod,
-    ValidationError,
     Violation,
     absolute,
     apps,
-    assign_service_ports,
-    earlier_version,
-    find_app,
     find_group,
-    put,
-    remove,
-    update_group,
-    validate_group,
     version_text,
-    versioned,
 )
+from mesosctl.marathon_model.edits import Edit, Presence
 from mesosctl.marathon_model.group import ROOT
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.pieces import Later
-from mesosctl.runtime.marathon.api.context import Context, answer, beside, definition, deployed, flag, long_answer
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
+from mesosctl.runtime.marathon.api.context import Context, answer, definition, deployed, flag, long_answer
 from mesosctl.runtime.marathon.api.deployments import steps_view
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_group
 from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.pod_views import pod_status
-from mesosctl.runtime.marathon.api.rights import require_change, require_own
+from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.api.views import app_view, embeds
-from mesosctl.runtime.marathon.core.deployments import plan
-from mesosctl.runtime.marathon.core.structs import Step
 
 PATH = "/v2/groups"
 _DEFAULT = ("group.groups", "group.apps", "group.pods")
@@ -87,47 +77,24 @@ class Groups:
 
     async def create(self, request: web.Request, id: str) -> web.Response:
         raw = await self._sent(request)
-        id = self._meant(raw, id)
-        require_own(request, [id])
-
-        def change(root: Group) -> Group:
-            if find_group(root, id) is not None:
-                raise ApiError(409, f"Group {id} is already created. Use PUT to change this group.")
-            return self._updated(root, id, raw)
-
-        return deployed(request, await self._context.update(request, change), 201, f"{PATH}{id}")
+        edit = Edit("group", self._meant(raw, id), raw, Presence.NEW)
+        deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
+        return deployed(request, deployment, 201, f"{PATH}{edit.id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         raw = await self._sent(request)
-        id = self._meant(raw, id)
-        require_own(request, [id])
-
-        def change(root: Group) -> Group:
-            return self._updated(root, id, raw)
-
+        admission, edit = TreeAdmission(self._context, request), Edit("group", self._meant(raw, id), raw)
         if flag(request, "dryRun"):
             describe(request, changes=False)
-            steps = await beside(request, lambda: self._planned(request, change))
-            return answer(request, {"steps": steps_view(steps)})
-        return deployed(request, await self._context.update(request, change))
+            return answer(request, {"steps": steps_view((await admission.plan(edit)).steps)})
+        deployment, _ = await admission.deploy(edit)
+        return deployed(request, deployment)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         require_own(request, [id])
         self._group(id)
-        return deployed(request, await self._context.update(request, lambda root: remove(root, id)))
-
-    def _planned(self, request: web.Request, change: Callable[[Group], Group]) -> tuple[Step, ...]:
-        """The deployment that a change would start. Raises as the change itself would."""
-        root = self._context.marathon.root
-        now = version_text(time.time())
-        flags = self._context.flags
-        changed = change(root)
-        require_change(request, root, changed, self._context.task_users)
-        new = assign_service_ports(root, changed, flags.local_port_min, flags.local_port_max)
-        target = versioned(root, new, now)
-        if wrong := validate_group(target, root):
-            raise ValidationError(*wrong)
-        return plan("", root, target, now).steps
+        deployment, _ = await TreeAdmission(self._context, request).deploy(Edit("removal", id))
+        return deployed(request, deployment)
 
     def _meant(self, raw: dict[str, Any], base: str) -> str:
         """The id of the group to create or change: that of the path, or the one in the body, relative to it."""
@@ -143,13 +110,6 @@ class Groups:
         if group is None:
             raise ApiError(404, f"Group '{id}' does not exist in version '{version}'")
         return group
-
-    def _updated(self, root: Group, id: str, raw: dict[str, Any]) -> Group:
-        if find_app(root, id) is not None:
-            raise ApiError(409, f"An app with the path {id} already exists.")
-        if (version := earlier_version(raw)) is not None:
-            return put(root, self._at(id, version))
-        return update_group(root, id, raw, setup=self._context.setup)
 
     async def _sent(self, request: web.Request) -> dict[str, Any]:
         raw = await definition(request, "group")

@@ -3,21 +3,19 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterable
 
 from aiohttp import web
 from msgspec.structs import replace
 
 from mesosctl.marathon_model import ValidationError, Violation
-from mesosctl.marathon_model.job import JobSchedule, JobSpec, job_app, job_json, job_path
-from mesosctl.marathon_model.job_admission import admit_job, admit_schedule, in_job
+from mesosctl.marathon_model.edits import Presence
+from mesosctl.marathon_model.job import JobSchedule, JobSpec, job_json
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import Context, answer, body, caller, flag
 from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.job_admission import JobAdmission, read_schedule
 from mesosctl.runtime.marathon.api.job_views import job_view, run_view, schedule_views
-from mesosctl.runtime.marathon.api.rights import require_own, require_unprivileged_job
-from mesosctl.runtime.marathon.jobs import cron
 from mesosctl.runtime.marathon.jobs.runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
 from mesosctl.runtime.marathon.jobs.structs import Run
 
@@ -64,22 +62,17 @@ class Jobs:
         return answer(request, job_view(self._runner, self._job(request), _embed(request)))
 
     async def create(self, request: web.Request) -> web.Response:
-        job = self._admitted(await body(request))
-        self._require(request, job, None)
-        if self._runner.get(job.id):
-            raise ApiError(409, f"Job '{job.id}' already exists")
+        job = JobAdmission(self._context, request).job(await body(request), Presence.NEW)
         return await self._put(request, job, 201)
 
     async def update(self, request: web.Request) -> web.Response:
         raw = await body(request)
-        old = self._job(request)
-        job = self._admitted(raw)
-        if job.id != old.id:
-            raise ValidationError(Violation("/id", f"must be {old.id}, as in the path"))
-        if raw.get("schedules") is None and not request.path.startswith(_WITH_SCHEDULES):
-            job = replace(job, schedules=old.schedules)
-        self._require(request, job, old)
-        return await self._put(request, job, 200)
+        has_schedules = isinstance(raw, dict) and raw.get("schedules") is not None
+        keeps_schedule = not has_schedules and not request.path.startswith(_WITH_SCHEDULES)
+        admission, id = JobAdmission(self._context, request), request.match_info["job"]
+        return await self._put(
+            request, admission.job(raw, Presence.EXISTING, id=id, keeps_schedule=keeps_schedule), 200
+        )
 
     async def delete(self, request: web.Request) -> web.Response:
         job = self._job(request)
@@ -95,14 +88,14 @@ class Jobs:
         return answer(request, schedule_views(self._runner, self._scheduled_job(request))[0])
 
     async def create_schedule(self, request: web.Request) -> web.Response:
-        schedule = _schedule(await body(request))
+        schedule = read_schedule(await body(request))
         job = self._job(request)
         if job.schedules:
             raise ApiError(409, f"Job '{job.id}' already has a schedule, '{job.schedules[0].id}'")
         return await self._put_schedule(request, job, schedule, 201)
 
     async def update_schedule(self, request: web.Request) -> web.Response:
-        schedule = _schedule(await body(request))
+        schedule = read_schedule(await body(request))
         job = self._scheduled_job(request)
         if schedule.id != job.schedules[0].id:
             raise ValidationError(Violation("/id", f"must be {job.schedules[0].id}, as in the path"))
@@ -153,23 +146,6 @@ class Jobs:
             raise ApiError(404, f"Job '{job.id}' has no schedule '{name}'")
         return job
 
-    def _admitted(self, raw: object) -> JobSpec:
-        job = admit_job(raw, self._context.setup)
-        for schedule in job.schedules:
-            _check_times(schedule, "/schedules(0)")
-        return job
-
-    def _require(self, request: web.Request, job: JobSpec, old: JobSpec | None) -> None:
-        """Raise unless the caller may store this job. A task that an admin defined may get another schedule."""
-        require_own(request, [job_path(job.id)])
-        app = job_app(job)
-        if old is None or job_app(old) != app:
-            require_unprivileged_job(request, job, self._context.task_users)
-            try:
-                self._context.require_secrets(request, app)
-            except ValidationError as error:
-                raise ValidationError(*in_job(job, error.violations)) from None
-
     async def _put(self, request: web.Request, job: JobSpec, status: int) -> web.Response:
         if flag(request, "dryRun"):
             return answer(request, job_json(job))
@@ -180,7 +156,7 @@ class Jobs:
     async def _put_schedule(
         self, request: web.Request, job: JobSpec, schedule: JobSchedule, status: int
     ) -> web.Response:
-        job = replace(job, schedules=(schedule,))
+        job = JobAdmission(self._context, request).with_schedule(job, schedule)
         self._runner.put(job)
         return await self._stored(request, schedule_views(self._runner, job)[0], status)
 
@@ -202,17 +178,6 @@ def _run(request: web.Request, runs: Iterable[Run]) -> Run:
     if run is None:
         raise ApiError(404, f"Job '{request.match_info['job']}' has no active run '{request.match_info['name']}'")
     return run
-
-
-def _schedule(raw: object) -> JobSchedule:
-    schedule = admit_schedule(raw)
-    _check_times(schedule, "")
-    return schedule
-
-
-def _check_times(schedule: JobSchedule, path: str) -> None:
-    if violations := list(cron.violations(schedule, time.time(), path)):
-        raise ValidationError(*violations)
 
 
 def _embed(request: web.Request) -> list[str]:

@@ -25,9 +25,9 @@ from mesosctl.marathon_model.names import (
     NamesAnswer,
     TaskPort,
     VipRoute,
-    app_names,
     label,
     lost_names,
+    names_of,
     ports_of,
     task_name,
     vip_labels,
@@ -175,7 +175,7 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
         if f"{vip.name}.{VIP_DOMAIN}" not in lost
     }
     return NamedApp(
-        tuple(name for name in app_names(spec.id) if f"{name}.{DOMAIN}" not in lost),
+        tuple(name for name in names_of(spec) if f"{name}.{DOMAIN}" not in lost),
         tuple(map(_task, running or unreachable)),
         tuple(vips.values()),
         (*problems, *(f"{name} is not served: it belongs to {holder}" for name, holder in lost.items())),

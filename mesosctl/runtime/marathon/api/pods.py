@@ -2,30 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 from aiohttp import web
 
 from mesosctl.marathon_model import (
-    Group,
     InvalidJson,
     Pod,
     ValidationError,
     Violation,
-    admit,
-    find_app,
-    find_group,
     find_pod,
-    parse_pod,
     pod_json,
     pods,
-    put,
-    remove,
 )
+from mesosctl.marathon_model.edits import Edit, Presence, id_of
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
-from mesosctl.runtime.marathon.api.context import Context, announce, answer, beside, body, definition, flag, long_answer
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
+from mesosctl.runtime.marathon.api.context import Context, announce, answer, body, definition, flag, long_answer
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.pod_views import PATH, killed_instance, pod_status
@@ -81,40 +76,20 @@ class Pods:
 
     async def create(self, request: web.Request) -> web.Response:
         raw = await definition(request, "pod")
-        pod = await beside(request, lambda: self._parsed(raw))
-
-        def change(root: Group) -> Group:
-            if find_pod(root, pod.id) is not None:
-                raise ApiError(409, f"A pod with id [{pod.id}] already exists.")
-            if find_app(root, pod.id) is not None:
-                raise ApiError(409, f"An app with id [{pod.id}] already exists.")
-            if find_group(root, pod.id) is not None:
-                raise ApiError(409, f"Group [{pod.id}] already exists.")
-            return put(root, pod)
-
-        deployment = await self._changed(request, change, "pod_created_event")
-        return self._answer(request, deployment, pod.id, 201)
+        edit = Edit("pod", id_of(raw), raw, Presence.NEW)
+        return self._answer(request, await self._deploy(request, edit, "pod_created_event"), edit.id, 201)
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         raw = await definition(request, "pod")
-        meant = {**raw, "id": raw.get("id", id)} if isinstance(raw, dict) else raw
-        present = find_pod(self._context.marathon.root, id)
-        pod = await beside(request, lambda: self._parsed(meant, present))
-        if pod.id != id:
+        meant = {"id": id} | raw if isinstance(raw, dict) else raw
+        if id_of(meant) not in (id, ""):
             raise ValidationError(Violation("/id", f"must be {id}, as in the URL"))
-
-        def change(root: Group) -> Group:
-            old = find_pod(root, id)
-            if old is None:
-                raise _unknown(id)
-            return put(root, pod)
-
-        deployment = await self._changed(request, change, "pod_updated_event")
+        deployment = await self._deploy(request, Edit("pod", id, meant, Presence.EXISTING), "pod_updated_event")
         return self._answer(request, deployment, id, 200)
 
     async def delete(self, request: web.Request, id: str) -> web.Response:
         self._pod(id)
-        deployment = await self._changed(request, lambda root: remove(root, id), "pod_deleted_event")
+        deployment = await self._deploy(request, Edit("removal", id), "pod_deleted_event")
         return announce(empty_response(202), deployment, f"/v2/deployments/{deployment.id}")
 
     async def kill_many(self, request: web.Request, id: str) -> web.Response:
@@ -130,15 +105,15 @@ class Pods:
         (killed,) = await self._kill(request, [self._instance(id, instance_id)])
         return answer(request, killed)
 
-    async def _changed(self, request: web.Request, change: Callable[[Group], Group], event: str) -> Deployment:
-        deployment = await self._context.update(request, change)
+    async def _deploy(self, request: web.Request, edit: Edit, event: str) -> Deployment:
+        deployment, _ = await TreeAdmission(self._context, request).deploy(edit)
         self._context.bus.say(event, clientIp=request.remote or "", uri=request.path)
         return deployment
 
     async def _kill(self, request: web.Request, instances: Sequence[Instance]) -> Sequence[Json]:
         marathon = self._context.marathon
         views = [killed_instance(marathon, each) for each in instances]
-        self._context.kill(request, instances, wipe=flag(request, "wipe"))
+        TreeAdmission(self._context, request).kill(instances, wipe=flag(request, "wipe"))
         await self._context.writer.flush()
         return views
 
@@ -147,11 +122,6 @@ class Pods:
         assert pod is not None
         location = f"{PATH}{id}" if status == 201 else None
         return announce(answer(request, pod_json(pod), status), deployment, location)
-
-    def _parsed(self, raw: object, old: Pod | None = None) -> Pod:
-        """Read and validate a pod, which may replace another one. Raises InvalidJson, ValidationError."""
-        setup = self._context.setup
-        return admit("pod", raw, lambda: parse_pod(raw, network_name=setup.network_name, old=old), setup, old)
 
     def _all(self) -> Sequence[Pod]:
         return [pod for _, pod in sorted(pods(self._context.marathon.root).items())]

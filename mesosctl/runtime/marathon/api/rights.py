@@ -5,36 +5,35 @@ To open a new route to others than admins, add its line to `RIGHTS`.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 
 from aiohttp import web
 from aiohttp.typedefs import Handler
+from msgspec.structs import replace
 
 from mesosctl.logins import LoginEntry
 from mesosctl.marathon_model import (
-    App,
     Group,
+    ModelError,
     RunSpec,
     ValidationError,
     Violation,
     absolute,
-    apps,
     below,
-    run_specs,
-    same_config,
     secret_group,
     secret_sources,
     walk,
 )
-from mesosctl.marathon_model.ingress import new_conflicts, new_outages
+from mesosctl.marathon_model.answers.verdict import Code
+from mesosctl.marathon_model.group import touched
 from mesosctl.marathon_model.job import JobSpec, job_app, job_path
 from mesosctl.marathon_model.job_admission import in_job
-from mesosctl.marathon_model.names import taken_names
+from mesosctl.marathon_model.names import foreign_vips, port_field
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import APP, route_of
-from mesosctl.runtime.marathon.api.unprivileged import NOBODY, privileges
+from mesosctl.runtime.marathon.api.unprivileged import NOBODY, lifted_memory, privileges
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.task_users import TaskUsers
 
@@ -107,6 +106,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "POST /v0/scheduled-jobs": DEPLOY,
     "PUT /v0/scheduled-jobs/{job}": DEPLOY,
     "GET /v1/queue": READ,
+    "POST /v2/verdict": DEPLOY,
     "GET /v2/diagnoses": READ,
     "GET /v2/history": READ,
     "GET /v2/ingress": READ | {"ingress"},
@@ -135,6 +135,22 @@ RIGHTS: dict[str, frozenset[str]] = {
 """The kinds of login that may use each route. A route that is not listed is for admins. GET includes HEAD."""
 
 
+class ForbiddenChange(ModelError):
+    """A change is beyond the rights of the caller's login."""
+
+    status, code = 403, Code.FORBIDDEN
+
+    def __init__(self, login: LoginEntry, violations: list[Violation], id: str = "") -> None:
+        self._reasons = ValidationError(*violations[:10])
+        self.violations = tuple(replace(violation, id=id) for violation in self._reasons.violations)
+        super().__init__(
+            f"Login '{login.name}' may not {f'deploy {id}' if id else 'make this change'}: {self._reasons}"
+        )
+
+    def body(self) -> dict[str, object]:
+        return {"message": str(self), "details": self._reasons.body()["details"]}
+
+
 @web.middleware
 async def authorize(request: web.Request, handler: Handler) -> web.StreamResponse:
     if login := limited_login(request):
@@ -156,27 +172,22 @@ def limited_login(request: web.Request) -> LoginEntry | None:
 
 
 def require_own(request: web.Request, ids: Collection[str]) -> None:
-    """Raise ApiError unless the caller may change these apps, pods or groups. They go into the audit line."""
+    """Raise ForbiddenChange unless the caller may change these apps, pods or groups. They go into the audit line."""
     if unnamed := [id for id in ids if not request.path.endswith(id) and f"{id}/" not in request.path]:
         describe(request, target=f"{request.path} ({', '.join(unnamed)})")
     login = limited_login(request)
     if login and (foreign := [id for id in ids if login.kind != "deploy" or not login.covers(id)]):
-        raise _refusal(login, [Violation("/id", f"{id} is not in {' or '.join(login.groups)}") for id in foreign])
+        own = " or ".join(login.groups)
+        raise ForbiddenChange(login, [Violation("/id", f"{id} is not in {own}") for id in foreign])
 
 
 def require_own_secret(request: web.Request, name: str) -> None:
-    """Raise ApiError unless the caller may set and remove this secret."""
-    if (login := limited_login(request)) and (violations := _foreign_secrets(login, [("/name", name)])):
-        raise _refusal(login, violations)
+    """Raise ForbiddenChange unless the caller may set and remove this secret."""
+    if (login := limited_login(request)) and (violations := foreign_secrets(login, [("/name", name)])):
+        raise ForbiddenChange(login, violations)
 
 
-def require_own_secrets(request: web.Request, spec: RunSpec) -> None:
-    """Raise ApiError unless the caller may use all secrets of a definition, whose task could print them."""
-    if (login := limited_login(request)) and (violations := _foreign_secrets(login, secret_sources(spec))):
-        raise _refusal(login, violations, spec.id)
-
-
-def _foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
+def foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> list[Violation]:
     own = " or ".join(login.groups)
     return [
         Violation(path, f"the secret {name} is not in {own}")
@@ -186,31 +197,57 @@ def _foreign_secrets(login: LoginEntry, names: Iterable[tuple[str, str]]) -> lis
 
 
 def require_override(request: web.Request, marathon: Marathon, ids: Collection[str]) -> None:
-    """Raise ApiError if forcing a change of these apps would cancel a deployment of other groups' apps."""
+    """Raise ForbiddenChange if forcing a change of these apps would cancel a deployment of other groups' apps."""
     if login := limited_login(request):
         for deployment in (progress.deployment for progress in marathon.deployments):
             if not set(ids).isdisjoint(deployment.affected) and not all(map(login.covers, deployment.affected)):
-                raise _refusal(login, [Violation("/force", f"deployment {deployment.id} also changes other groups")])
+                raise ForbiddenChange(
+                    login, [Violation("/force", f"deployment {deployment.id} also changes other groups")]
+                )
 
 
-def require_change(request: web.Request, old: Group, new: Group, users: TaskUsers) -> list[str]:
-    """Raise ApiError unless the caller may replace one tree with another. Returns the ids of what it touches.
+def require_own_changes(request: web.Request, old: Group, new: Group) -> None:
+    """Raise ForbiddenChange unless all that differs between two trees is the caller's.
 
     A definition counts as touched even if it is replaced by an equal one: the answer would confirm a guessed secret.
     """
-    before, after = dict(_specs(old, new)), dict(_specs(new, old))
-    ids = sorted(id for id in before.keys() | after.keys() if before.get(id) is not after.get(id))
-    require_own(request, ids)
-    if login := limited_login(request):
-        if groups := _foreign_groups(login, old, new):
-            require_own(request, groups)
-        # An admin's privileged app may be scaled, restarted and removed, as long as it runs what the admin defined.
-        changed = [spec for id, spec in after.items() if id not in before or not same_config(before[id], spec)]
-        for spec in changed:
-            if violations := _privileges(login, spec, users):
-                raise _refusal(login, violations, spec.id)
-            require_own_secrets(request, spec)
-    return ids
+    require_own(request, touched(old, new))
+    if (login := limited_login(request)) and (groups := _foreign_groups(login, old, new)):
+        require_own(request, groups)
+
+
+def require_unprivileged(request: web.Request, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> None:
+    """Raise ForbiddenChange if a definition would give a `deploy` login more than it has."""
+    if (login := limited_login(request)) and (violations := _overreach(login, old, new, users)):
+        raise ForbiddenChange(login, violations, new.id)
+
+
+def require_unprivileged_job(request: web.Request, old: JobSpec | None, new: JobSpec, users: TaskUsers) -> None:
+    """The same for a job."""
+    login = limited_login(request)
+    if login and (violations := _overreach(login, job_app(old) if old else None, job_app(new), users)):
+        raise ForbiddenChange(login, in_job(new, violations), new.id)
+
+
+def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) -> None:
+    """Raise ForbiddenChange if a definition gains a VIP outside the caller's groups."""
+    login = limited_login(request)
+    if login and (foreign := list(foreign_vips(old, new, login.covers))):
+        own = " or ".join(login.groups)
+        violations = [
+            Violation(
+                f"{port_field(new, vip.port_index)}/labels",
+                f"the VIP {vip.path} is not in {own}",
+                fix=f"use a path such as {new.id}:{vip.port}",
+            )
+            for vip in foreign
+        ]
+        raise ForbiddenChange(login, violations, new.id)
+
+
+def _overreach(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
+    """Root on a host, memory without a limit, and the secrets of other groups, which a task could print."""
+    return [*_privileges(login, new, users), *lifted_memory(old, new), *foreign_secrets(login, secret_sources(new))]
 
 
 def _privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
@@ -219,52 +256,6 @@ def _privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Viol
     if own is None:
         return privileges(spec, default)
     return privileges(spec, default, (own, users.shared, NOBODY) if login.covers("/") else (own,))
-
-
-def require_unprivileged_job(request: web.Request, job: JobSpec, users: TaskUsers) -> None:
-    """Raise ApiError if this job could make a `deploy` login root."""
-    if (login := limited_login(request)) and (violations := _privileges(login, job_app(job), users)):
-        raise _refusal(login, in_job(job, violations), job.id)
-
-
-def require_free_names(request: web.Request, old: Group, new: Group, *, has_ingress: bool) -> None:
-    """Raise ValidationError if a change takes another app's host name or service port, or if a wrong label would take
-    an app off the ingress. Without an ingress an admin may, because another load balancer may have other rules."""
-    login = limited_login(request)
-    if not login and not has_ingress:
-        return
-    before = {id: spec for id, spec in _specs(old, new) if isinstance(spec, App)}
-    after = (spec for _, spec in _specs(new, old) if isinstance(spec, App))
-    changed = [(before.get(app.id), app) for app in after if app is not before.get(app.id)]
-    conflicts = dict.fromkeys(new_conflicts(changed, apps(new).values(), login.covers if login else lambda id: True))
-    conflicts |= dict.fromkeys(new_outages(changed) if has_ingress else ())
-    if conflicts:
-        raise ValidationError(*(Violation("/labels", f"{id} cannot be exposed: {reason}") for id, reason in conflicts))
-
-
-def require_free_dns_names(request: web.Request, old: Group, new: Group, *, has_names: bool) -> None:
-    """Raise ValidationError if a change takes another app's DNS name or VIP. Without names, an admin may."""
-    login = limited_login(request)
-    if not login and not has_names:
-        return
-    before = dict(_specs(old, new))
-    changed = [(before.get(id), spec) for id, spec in _specs(new, old) if spec is not before.get(id)]
-    taken = dict.fromkeys(taken_names(changed, run_specs(new).values(), login.covers if login else lambda id: True))
-    if taken:
-        raise ValidationError(
-            *(Violation("/id", f"{id} cannot have the name {name}: it belongs to {other}") for id, name, other in taken)
-        )
-
-
-def _specs(group: Group, other: Group | None) -> Iterator[tuple[str, RunSpec]]:
-    """The apps and pods of a tree, except those in groups that it shares with another tree."""
-    if other is None:
-        yield from run_specs(group).items()
-    elif group is not other:
-        yield from group.apps.items()
-        yield from group.pods.items()
-        for id, child in group.groups.items():
-            yield from _specs(child, other.groups.get(id))
 
 
 def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
@@ -277,9 +268,3 @@ def _foreign_groups(login: LoginEntry, old: Group, new: Group) -> list[str]:
         return before.get(id, absent) != after.get(id, absent)
 
     return sorted(id for id in before.keys() | after.keys() if not login.covers(id) and is_changed(id))
-
-
-def _refusal(login: LoginEntry, violations: list[Violation], id: str = "") -> ApiError:
-    error = ValidationError(*violations[:10])
-    message = f"Login '{login.name}' may not {f'deploy {id}' if id else 'make this change'}: {error}"
-    return ApiError(403, message, details=error.body()["details"])

@@ -11,6 +11,7 @@ from aiohttp import web
 from mesosctl.marathon_model import App, InvalidJson, PortMapping, Violation
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.libprocess.address import address_text
+from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body, deployed, flag, long_answer
 from mesosctl.runtime.marathon.api.conventions import wants_text
 from mesosctl.runtime.marathon.api.errors import ApiError
@@ -63,7 +64,7 @@ class Tasks:
                 raise ApiError(400, f"Invalid task id {id}")
         instances = list({each.id: each for each in map(marathon.instance_of, ids) if each}.values())
         views = [task_view(marathon, each) for each in instances if each.task and each.agent]
-        deployment = self._context.kill(request, instances, scale=scale, wipe=wipe)
+        deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else answer(request, {"tasks": views})
 

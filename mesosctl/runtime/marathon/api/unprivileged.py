@@ -6,19 +6,21 @@ default, so a field that the model gains is closed until it is listed here.
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterator, Sequence
-from typing import Any
+from pathlib import PurePosixPath
+from typing import Any, NamedTuple
 
 import msgspec
 
 from mesosctl.marathon_model import RunSpec, Violation, app, pod
-from mesosctl.runtime.container_info import HARMLESS_PARAMETERS
+from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
 
 NOBODY = "nobody"
 """Every host has this account."""
-_STAY_UNPRIVILEGED = app.DockerParameter("security-opt", "no-new-privileges")
-"""With this and a `user`, no process of a container is or becomes root, whatever the image."""
+BURST = 4
+"""How many times its `mem` a task may use by `resourceLimits`."""
 _CONFINE = "needs a user and the Docker parameter security-opt=no-new-privileges"
 _STEERING = re.compile(r"LD_|MESOS_|LIBPROCESS_|GCONV_PATH|BASH_ENV|PYTHON(?!UNBUFFERED$)")
 """Variables that steer the loader, a shell or the executor."""
@@ -36,8 +38,8 @@ _OPEN: dict[type, str] = {
     "resourceLimits secrets upgradeStrategy user version versionInfo",
     app.AppCheck: f"http tcp exec {_CHECK_TIMES}",
     app.AppHealthCheck: f"protocol path portIndex port command ignoreHttp1xx ipProtocol {_HEALTH_TIMES}",
-    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt",
-    app.AppVolume: "containerPath mode persistent secret",
+    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName",
+    app.AppVolume: "containerPath hostPath mode persistent secret",
     app.Constraint: "fieldName operator value",
     app.Container: "type docker volumes portMappings",
     app.Docker: "image forcePullImage parameters",
@@ -91,6 +93,39 @@ def privileges(spec: RunSpec, task_user: str | None, accounts: Sequence[str | No
     return list(_Review(spec, task_user, accounts or (task_user, NOBODY)).of(spec, ""))
 
 
+class _Memory(NamedTuple):
+    """In MB."""
+
+    field: str
+    request: float
+    ceiling: float
+
+
+def lifted_memory(old: RunSpec | None, new: RunSpec) -> Iterator[Violation]:
+    """Where a task could use far more memory than is set aside for it. What the stored definition has may stay."""
+    tolerated = max((memory.ceiling for memory in _lifted(old)), default=0.0) if old else 0.0
+    for memory in _lifted(new):
+        if memory.ceiling > tolerated:
+            fix = "set it to the MB that the task needs" if memory.request < 1 else "raise mem instead"
+            rule = "no limit on memory" if memory.ceiling == math.inf else f"more than {BURST} times mem"
+            yield Violation(memory.field, f"{rule} {_ADMIN}", fix=fix)
+
+
+def _lifted(spec: RunSpec) -> Iterator[_Memory]:
+    if isinstance(spec, app.App):
+        tasks = [("", spec.mem, spec.resourceLimits)]
+        if spec.mem < 1:  # to Docker, 0 means unlimited
+            yield _Memory("/mem", spec.mem, math.inf)
+    else:
+        numbered = enumerate(spec.containers)
+        tasks = [(f"/containers({index})", part.resources.mem, part.resourceLimits) for index, part in numbered]
+    for path, request, limits in tasks:
+        limit = limits.mem if limits else None
+        ceiling = math.inf if limit == "unlimited" else float(limit or request)
+        if ceiling > BURST * request:
+            yield _Memory(f"{path}/resourceLimits/mem", request, ceiling)
+
+
 class _Review:
     def __init__(self, spec: RunSpec, task_user: str | None, accounts: Sequence[str | None]) -> None:
         self._spec = spec
@@ -99,8 +134,8 @@ class _Review:
         container = spec.container if isinstance(spec, app.App) else None
         docker = container.docker if container and container.type == "DOCKER" else None
         self._in_docker = docker is not None
-        self._root_inside = docker is not None and not (spec.user and _STAY_UNPRIVILEGED in docker.parameters)
-        """Root in a container could leave a setuid program or a device wherever a task on the host can reach it."""
+        parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
+        self._root_inside = self._in_docker and is_root_inside(bool(spec.user), parameters)
 
     def of(self, value: object, path: str) -> Iterator[Violation]:
         if isinstance(value, tuple):
@@ -130,14 +165,18 @@ class _Review:
                 if self._root_inside and part.network == "host":
                     yield "networks", f"the host's network {_CONFINE}; or use container/bridge"
             case pod.Pod():
+                if part.user and all(container.user for container in part.containers):
+                    yield from self._user(part.user)
                 yield from _variables("environment", part.environment)
             case pod.PodContainer():
                 yield from self._user(part.user or self._spec.user or self._task_user)
                 yield from _variables("environment", part.environment)
             case app.Container() if part.docker and not self._in_docker:
                 yield "type", "must be DOCKER for an image"
-            case app.DockerParameter() if part.key not in HARMLESS_PARAMETERS and part != _STAY_UNPRIVILEGED:
+            case app.DockerParameter() if not is_harmless(part.key, part.value):
                 yield "key", f"{part.key} {_ADMIN}"
+            case app.AppVolume(hostPath=str(path)) if not self._is_own_volume(path):
+                yield "hostPath", f"{_ADMIN}, unless it names a persistent volume of this Docker app"
             case app.AppVolume() if part.persistent and self._root_inside:
                 yield "persistent", _CONFINE
             case app.Fetch() if not part.uri.startswith(_REMOTE):
@@ -149,6 +188,12 @@ class _Review:
             # The agent would follow links in another volume. The model keeps the files of secrets out of those.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
+
+    def _is_own_volume(self, host_path: str) -> bool:
+        """Whether a mount's source is a persistent volume of the same app, or a directory in one."""
+        volumes = self._spec.volumes if isinstance(self._spec, app.App) and self._in_docker else ()
+        names = [(volume.containerPath,) for volume in volumes if volume.persistent]
+        return stays_in_sandbox(host_path) and PurePosixPath(host_path).parts[:1] in names
 
     def _is_secret(self, mount: pod.VolumeMount) -> bool:
         volumes = self._spec.volumes if isinstance(self._spec, pod.Pod) else ()

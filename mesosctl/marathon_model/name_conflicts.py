@@ -1,0 +1,37 @@
+"""Refuses a change that takes what another app is reached by. `is_own` says which ids the caller may change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from mesosctl.marathon_model.answers.verdict import Code
+from mesosctl.marathon_model.app import App
+from mesosctl.marathon_model.errors import Violation
+from mesosctl.marathon_model.group import Group, apps, run_specs, touched
+from mesosctl.marathon_model.ingress import new_conflicts, new_outages
+from mesosctl.marathon_model.names import taken_names
+
+
+def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool) -> list[Violation]:
+    """Host names and service ports of other apps, and wrong labels that would take an app off the ingress."""
+    changed = [
+        (before if isinstance(before, App) else None, after)
+        for before, after in touched(old, new).values()
+        if isinstance(after, App)
+    ]
+    taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
+    outages = dict.fromkeys(new_outages(changed) if has_ingress else ())
+    return [
+        Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)
+        for code, reasons in ((Code.NAME_TAKEN, taken), (Code.INVALID, outages))
+        for id, reason in reasons
+    ]
+
+
+def dns_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool]) -> list[Violation]:
+    """DNS names and VIPs of other apps."""
+    changed = [(before, after) for before, after in touched(old, new).values() if after is not None]
+    return [
+        Violation("/id", f"{id} cannot have the name {name}: it belongs to {holder}", Code.NAME_TAKEN, id=id)
+        for id, name, holder in dict.fromkeys(taken_names(changed, run_specs(new).values(), is_own))
+    ]
