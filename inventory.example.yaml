@@ -127,6 +127,11 @@ hosts:
 # For instance: {databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}
 host_settings: {}
 
+# Roles that are left out with a note, instead of refused, where a host or the distribution cannot
+# have them. (ingress)
+# For instance: [ingress]
+optional_roles: []
+
 # The HTTP proxy. (one address for http and https)
 proxy:
   # Proxy for http.

@@ -13,7 +13,7 @@ from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_optio
 from mesosctl.cli.losses import loss_lines, note_losses
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.model import Role
+from mesosctl.model import Role, learned
 from mesosctl.operations.losses import LOST_VOLUMES
 from mesosctl.operations.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
 from mesosctl.text import host_list, plural
@@ -63,16 +63,17 @@ def quorum(
     servers = len(done.plan.after.with_role(Role.ZOOKEEPER))
     click.echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
     if servers < 3:
+        ids = "" if session.cluster.origins.has_lists else f", each with a zookeeper_id above {_highest_id(session)}"
         click.echo(
             "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and marathon\n"
-            f"in {inventory.name}, each with a zookeeper_id above {_highest_id(session)}. "
+            f"in {inventory.name}{ids}. "
             "Then: mesosctl hosts trust && mesosctl bootstrap"
         )
     return ExitCode.OK
 
 
 def _highest_id(session: Session) -> int:
-    return max(host.zookeeper_id or 0 for host in session.cluster.hosts)
+    return learned.next_zookeeper_id(session.cluster) - 1
 
 
 def _members(plan: Rebuild, role: Role) -> list[str]:

@@ -6,6 +6,7 @@ import re
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
+from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.vault import Authority, authorities
 
 
@@ -18,6 +19,8 @@ class ClusterRecord:
     """The addresses of the ZooKeeper servers and masters."""
     addresses: tuple[str, ...]
     """Every address that the host itself has had in this cluster."""
+    zookeeper: ZooKeeperIds = ZooKeeperIds()
+    """Only servers record them."""
 
 
 @frozen(kw_only=True)
@@ -38,12 +41,21 @@ def read(answer: PrintedValues) -> IdentityFacts:
         name=answer.first("cluster_name"),
         servers=tuple(answer.first("cluster_servers").split()),
         addresses=tuple(answer.first("cluster_addresses").split()),
+        zookeeper=_zookeeper_ids(answer),
     )
     return IdentityFacts(
         record=record if record.name else None,
         followed=tuple(address for text in answer.all("mesos_follows") for address in addresses_in(text)),
         agents=tuple(answer.first("cluster_agents").split()),
         authorities=authorities(answer.first("authorities")),
+    )
+
+
+def _zookeeper_ids(answer: PrintedValues) -> ZooKeeperIds:
+    servers = re.findall(r"(\d+)=(\S+)", answer.first("cluster_zookeeper_ids"))
+    return ZooKeeperIds(
+        servers=tuple((int(number), address) for number, address in servers),
+        retired=tuple(map(int, re.findall(r"\d+", answer.first("cluster_retired_ids")))),
     )
 
 

@@ -64,7 +64,7 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
         mesos=_mesos(values.pop("mesos", Mesos()), name, hosts, reader),
         **values,
     )
-    cluster = _with_names(editions.with_defaults(cluster, reader))
+    cluster = _with_names(editions.without_unsupported_ingress(editions.with_defaults(cluster, reader)))
     return _secured(cluster, reader) if cluster.secure else cluster
 
 

@@ -1,6 +1,7 @@
-"""Changes the hosts of an inventory file, and keeps everything else: comments, order and layout.
+"""The changes that commands make to an inventory file. Its form, comments, order and layout stay.
 
-An edit cuts or adds whole lines. It is accepted only if the result reads as before, except for that host.
+The functions return the new content. They raise RefusedError, with what to do by hand, if the file cannot be edited
+safely, or if the result would not be a valid cluster.
 """
 
 from __future__ import annotations
@@ -8,92 +9,145 @@ from __future__ import annotations
 import os
 import re
 import shutil
-from contextlib import suppress
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Any
-
-import yaml
 
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inventory import host_settings
+from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
+from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.settings import nodes
+from mesosctl.inventory.spec_lists import list_keys
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.model import Cluster, Host, ProxyUrl
+from mesosctl.settings import host_entry
+from mesosctl.settings.host_entry import HostEntry
+from mesosctl.settings.problem import InvalidInventory
+from mesosctl.settings.reader import KeyPath
 from mesosctl.text import decoded, utf16
+
+_NAME_KEYS = ("name", "cluster")
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
-    """The inventory without a host. `data` is its content if that is not in the file yet.
-
-    Raises RefusedError if that cannot be done safely, naming the lines to delete by hand, or if the other hosts would
-    not make a valid cluster.
-    """
+    """The inventory without a host. `data` is its content if that is not in the file yet."""
     data = read(path) if data is None else data
-    lines = data.splitlines(keepends=True)
-    first, end = _lines_of(data, lines, name)
-    edited = b"".join(lines[:first] + lines[end:])
-    _check(path, data, edited, {name: None}, f"delete the host {name} in lines {first + 1} to {end}")
-    return edited
+    cluster = _cluster(path, data)
+    host, document = cluster.host(name), Document(data)
+    where = "from its lists"
+    if not cluster.origins.has_lists:
+        lines = document.line_numbers(("hosts", name))
+        where = f"in lines {lines[0]} to {lines[-1]}"
+    with _or_by_hand(path, f"delete the host {name} {where}, then bootstrap"):
+        mentions = (*_lists(document), *_sets(document))
+        document = document.with_items(dict.fromkeys(mentions, lambda item: [] if _means(item, host) else [item]))
+        for own in _own_entries(document, host):
+            document = document.without_key(own)
+        if not cluster.origins.has_lists:
+            document = document.without_key(("hosts", name))
+    return _checked(cluster, document.data)
 
 
-def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool) -> bytes:
-    """The inventory with a new host that has the settings of an old one, and a `zookeeper_id` that no host has.
+def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool, zookeeper_id: int) -> bytes:
+    """The inventory with a new host that has the roles and settings of an old one.
 
-    The new host comes in the place of the old one, or after it with `keep`. Raises RefusedError as `without_host` does.
+    The new host comes in the place of the old one, or after it with `keep`. It gets the `zookeeper_id` if the old one
+    has that key.
     """
     data = read(path)
-    lines = data.splitlines(keepends=True)
-    first, end = _lines_of(data, lines, old)
-    hosts = yaml.safe_load(data)["hosts"]
-    entry = {key: value for key, value in (hosts.get(old) or {}).items() if key != "host_keys"} | {"address": address}
-    if "zookeeper_id" in entry:
-        entry["zookeeper_id"] = max(host.get("zookeeper_id", 0) for host in hosts.values()) + 1
-    text = b"".join(_without_key(lines[first:end], b"host_keys")).decode("utf-8", "replace")
-    text = re.sub(rf"""^(\s*)(['"]?){re.escape(old)}\2(\s*:)""", rf"\g<1>{new}\g<3>", text, count=1)
-    text = re.sub(r"""(\baddress:\s*)("[^"]*"|'[^']*'|[^\s,}#]+)""", rf"\g<1>{address}", text, count=1)
-    text = re.sub(r"(\bzookeeper_id:\s*)\d+", rf"\g<1>{entry.get('zookeeper_id')}", text, count=1)
-    edited = b"".join([*lines[: end if keep else first], text.encode(), *lines[end:]])
-    by_hand = f"write the host {new} with the settings of {old}{'' if keep else ', and delete that'}"
-    _check(path, data, edited, {new: entry} if keep else {old: None, new: entry}, by_hand)
-    return edited
+    cluster = _cluster(path, data)
+    host, document = cluster.host(old), Document(data)
+
+    def in_list(item: str) -> str:
+        entry = host_entry.parse(item)
+        return host_entry.text(entry._replace(address=address, name=None if new == name_of(address) else new))
+
+    def in_set(item: str) -> str:
+        return new if item == host.name else address
+
+    def succeeded(successor: Callable[[str], str]) -> ItemChange:
+        def change(item: str) -> list[str]:
+            if not _means(item, host):
+                return [item]
+            return [item, successor(item)] if keep else [successor(item)]
+
+        return change
+
+    by_hand = f"write the host {new} with the settings of {old}{'' if keep else ', and delete that'}, then bootstrap"
+    with _or_by_hand(path, by_hand):
+        changes = dict.fromkeys(_lists(document), succeeded(in_list)) | dict.fromkeys(
+            _sets(document), succeeded(in_set)
+        )
+        document = document.with_items(changes)
+        for own in _own_entries(document, host):
+            document = document.with_sibling(own, in_set(own[-1]), document.value(own), keep=keep)
+        if not cluster.origins.has_lists:
+            document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
+    return _checked(cluster, document.data)
 
 
 def with_lost_host(path: Path, data: bytes, address: str) -> bytes:
-    """The inventory with one more of the `lost_hosts`. Raises RefusedError as `without_host` does."""
-    document = yaml.safe_load(data)
-    addresses = list(dict.fromkeys([*(document.get("lost_hosts") or []), address]))
-    line = yaml.safe_dump({"lost_hosts": addresses}, default_flow_style=None, width=100_000).encode()
-    edited, count = re.subn(rb"^lost_hosts:[^\n]*\n", lambda match: line, data, flags=re.M)
-    if not count:
-        edited = data + (b"" if data.endswith(b"\n") else b"\n") + line
-    with suppress(yaml.YAMLError):
-        if yaml.safe_load(edited) == {**document, "lost_hosts": addresses}:
-            return edited
-    raise RefusedError(f"{path} cannot be edited safely", fix=f"write lost_hosts in one line, with {address}")
+    """The inventory with one more of the `lost_hosts`."""
+    with _or_by_hand(path, f"add {address} to lost_hosts"):
+        return Document(data).with_last_item("lost_hosts", address).data
 
 
 def with_automatic_quorum(path: Path, data: bytes) -> bytes:
-    """The inventory in which the masters' quorum follows their number. Raises RefusedError as `without_host` does."""
-    document = yaml.safe_load(data)
-    mesos = document.get("mesos") or {}
-    if mesos.get("quorum", "auto") == "auto":
-        return data
-    edited = re.sub(rb"^([^#\n]*\bquorum:[ \t]*)\d+", rb"\g<1>auto", data, flags=re.M)
-    if yaml.safe_load(edited) == {**document, "mesos": {**mesos, "quorum": "auto"}}:
-        return edited
-    raise RefusedError(f"{path} cannot be edited safely", fix="set `mesos.quorum` to auto")
+    """The inventory in which the masters' quorum follows their number."""
+    with _or_by_hand(path, "set `mesos.quorum` to auto"):
+        document = Document(data)
+        if document.value(("mesos", "quorum")) in (None, "auto"):
+            return data
+        return document.with_value(("mesos", "quorum"), "auto").data
 
 
 def with_secure(path: Path, value: bool | str) -> bytes:
-    """The inventory with this value of `secure`. Raises RefusedError as `without_host` does."""
-    data = read(path)
-    text = str(value).lower().encode()
-    edited, count = re.subn(rb"^(secure:[ \t]*)[^\s#]*", rb"\g<1>" + text, data, flags=re.M)
-    if not count:
-        line = b"secure: " + text + b"\n"
-        edited, count = re.subn(rb"^((?:name|cluster):[^\n]*\n)", rb"\g<1>" + line, data, count=1, flags=re.M)
-    with suppress(yaml.YAMLError):
-        if count == 1 and yaml.safe_load(edited) == {**yaml.safe_load(data), "secure": value}:
-            return edited
-    raise RefusedError(f"{path} cannot be edited safely", fix=f"write `secure: {text.decode()}` below its name")
+    """The inventory with this value of `secure`."""
+    text = str(value).lower()
+    with _or_by_hand(path, f"write `secure: {text}` below its name"):
+        document = Document(read(path))
+        if document.node(("secure",)):
+            return document.with_value(("secure",), text).data
+        names = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
+        return document.with_key("secure", text, text, line=next(names, document.first_line)).data
+
+
+def name_in(data: bytes) -> str | None:
+    """The name that an inventory gives its cluster."""
+    with suppress(UnsafeEdit):
+        document = Document(data)
+        return next(filter(None, (document.value((key,)) for key in _NAME_KEYS)), None)
+    return None
+
+
+def with_name(path: Path, data: bytes, name: str) -> bytes:
+    """The inventory with this name, unless it already has one."""
+    if name_in(data):
+        return data
+    with _or_by_hand(path, f"write `name: {name}` into it"):
+        document = Document(data)
+        for key in _NAME_KEYS:
+            if document.node((key,)):
+                return document.with_value((key,), name).data
+        written = f"{name}  # chosen by mesosctl; delete this line in a copy for another cluster"
+        return document.with_key("name", name, written, line=document.first_line).data
+
+
+def with_proxy(path: Path, url: ProxyUrl) -> bytes:
+    """The inventory in which every proxy is at this address. The login and all other settings stay."""
+    with _or_by_hand(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
+        document = Document(read(path))
+        if not document.node(("proxy",)):
+            return document.with_key("proxy", str(url), _url(str(url)), line=document.end_line).data
+        schemes: list[KeyPath] = [
+            ("proxy", scheme) for scheme in ("http", "https", "ftp") if document.value(("proxy", scheme))
+        ]
+        for key in schemes or [("proxy",)]:
+            login = re.search(r"(?<=://).*@", str(document.value(key)))
+            address = str(url).replace("://", f"://{login[0] if login else ''}", 1)
+            document = document.with_value(key, address, written=_url(address))
+        return document.data
 
 
 def write(path: Path, data: bytes) -> None:
@@ -126,60 +180,91 @@ def read(path: Path) -> bytes:
     return decoded(data).encode() if utf16(data) else data
 
 
-def _lines_of(data: bytes, lines: list[bytes], name: str) -> tuple[int, int]:
-    """The first line of a host and the one after its last, counted from 0. Comments above a host stay."""
-    root = nodes.compose(data.decode("utf-8", "replace"), lambda mark, message: None)
-    hosts = root.entries.get("hosts") if isinstance(root, nodes.Mapping) else None
-    entry = hosts[1].entries.get(name) if hosts and isinstance(hosts[1], nodes.Mapping) else None
-    if not entry:
-        return 0, 0
-    key = entry[0].mark
-    end = key.line
-    for number, line in enumerate(lines[key.line :], key.line + 1):
-        text = line.strip()
-        if text and len(line) - len(line.lstrip()) < key.column:
-            break
-        end = number if text else end
-    return key.line - 1, end
-
-
-def _without_key(lines: list[bytes], key: bytes) -> list[bytes]:
-    """The lines of a host without one of its keys, which has lines of its own."""
-    found: list[bytes] = []
-    inside = -1
-    for line in lines:
-        indent = len(line) - len(line.lstrip())
-        if inside >= 0 and (indent > inside or (indent == inside and line.lstrip().startswith(b"- "))):
-            continue
-        inside = indent if line.lstrip().startswith(key + b":") else -1
-        if inside < 0:
-            found.append(line)
-    return found
-
-
-def _check(path: Path, before: bytes, after: bytes, changed: dict[str, Any], by_hand: str) -> None:
-    """Raise RefusedError unless only these hosts have changed, and the inventory is valid."""
+@contextmanager
+def _or_by_hand(path: Path, fix: str) -> Iterator[None]:
     try:
-        old, new = yaml.safe_load(before), yaml.safe_load(after)
-        old["hosts"] = {name: host for name, host in {**old["hosts"], **changed}.items() if host is not None}
-        same = old == new
-    except (yaml.YAMLError, TypeError, KeyError, AttributeError):
-        same = False
-    if not same:
-        raise RefusedError(
-            f"{path} is laid out in a way that cannot be edited safely", fix=f"{by_hand}, then bootstrap"
-        )
-    loaded, found = (read_bytes(data, path, require_secrets=False) for data in (before, after))
-    if found.cluster is None:
-        problems = "; ".join(problem.message for problem in found.errors)
+        yield
+    except UnsafeEdit:
+        raise RefusedError(f"{path} is laid out in a way that cannot be edited safely", fix=fix) from None
+
+
+def _cluster(path: Path, data: bytes) -> Cluster:
+    loaded = read_bytes(data, path, require_secrets=False)
+    if loaded.cluster is None:
+        raise InvalidInventory(path, loaded.problems)
+    return loaded.cluster
+
+
+def _url(address: str) -> str:
+    """Without quotes where YAML allows that."""
+    return address if re.fullmatch(r"[\w.:/@%-]+", address) else flow(address)
+
+
+def _lists(document: Document) -> list[KeyPath]:
+    return [(key,) for key in list_keys(document.node(()))]
+
+
+def _sets(document: Document) -> list[KeyPath]:
+    return [(host_settings.KEY, name, "hosts") for name in document.value((host_settings.KEY,)) or ()]
+
+
+def _own_entries(document: Document, host: Host) -> list[KeyPath]:
+    """Those of `host_settings` that are named after the host, and are not sets."""
+    entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.address)))
+    return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
+
+
+def _means(item: str, host: Host) -> bool:
+    """Whether an entry of a list, or a member of a set, stands for this host."""
+    return host_entry.parse(item).address.lower() in (host.address.lower(), host.name.lower())
+
+
+def _with_copy_of_host(document: Document, old: str, new: HostEntry, zookeeper_id: int, *, keep: bool) -> Document:
+    """Copies an entry of `hosts`, except for what belongs to the old machine."""
+    settings = {key: value for key, value in document.value(("hosts", old)).items() if key != "host_keys"}
+    if "address" in settings or new.address != new.name:
+        settings["address"] = new.address
+    if settings.get("zookeeper_id"):
+        settings["zookeeper_id"] = str(zookeeper_id)
+
+    def rewrite(text: str) -> str:
+        text = "".join(_without_key(text.splitlines(keepends=True), "host_keys"))
+        text = re.sub(r"""(\baddress:\s*)("[^"]*"|'[^']*'|[^\s,}#]+)""", rf"\g<1>{new.address}", text, count=1)
+        return re.sub(r"(\bzookeeper_id:\s*)\d+", rf"\g<1>{zookeeper_id}", text, count=1)
+
+    return document.with_sibling(("hosts", old), new.name or new.address, settings, rewrite, keep=keep)
+
+
+def _without_key(lines: list[str], key: str) -> Iterator[str]:
+    """The lines of a host without one of its keys, which has lines of its own."""
+    key_indent = None
+    for line in lines:
+        text = line.lstrip()
+        indent = len(line) - len(text)
+        if key_indent is not None and (indent > key_indent or (indent == key_indent and text.startswith("- "))):
+            continue
+        key_indent = indent if text.startswith(f"{key}:") else None
+        if key_indent is None:
+            yield line
+
+
+def _checked(before: Cluster, data: bytes) -> bytes:
+    """The edited content, if it is a valid cluster in which the ZooKeeper servers keep their ids."""
+    loaded = read_bytes(data, before.path, require_secrets=False)
+    if loaded.cluster is None:
+        problems = "; ".join(problem.message for problem in loaded.errors)
         raise RefusedError(
             f"the remaining hosts would not form a cluster: {problems}", fix="give its roles to other hosts first"
         )
-    ids = {host.name: host.zookeeper_id for host in found.cluster.hosts if host.zookeeper_id}
-    known = {host.name: host.zookeeper_id for host in loaded.cluster.hosts} if loaded.cluster else {}
-    moved = [f"{name}: {known[name]}" for name, number in ids.items() if known.get(name, number) != number]
-    if moved:
+    ids = {host.name: host.zookeeper_id for host in before.hosts}
+    moved = [
+        f"{host.name}: {ids[host.name]}"
+        for host in loaded.cluster.hosts
+        if ids.get(host.name, host.zookeeper_id) != host.zookeeper_id
+    ]
+    if moved and not before.origins.has_lists:
         raise RefusedError(
             "ZooKeeper's ids follow the order of the hosts, and would change",
             fix=f"first set zookeeper_id explicitly for each host ({', '.join(moved)})",
         )
+    return data

@@ -16,6 +16,7 @@ from typing import Any
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
 
@@ -109,6 +110,16 @@ def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
             cluster = _with_setting(cluster, default.path, default.value)
             applied.append(default.key)
     return replace(cluster, origins=replace(cluster.origins, edition=frozenset(applied), left_out=tuple(left_out)))
+
+
+def without_unsupported_ingress(cluster: Cluster) -> Cluster:
+    """The cluster without an optional ingress, if its distribution has none. A host keeps its only role."""
+    ingress = {Role.INGRESS}
+    if Role.INGRESS not in cluster.optional_roles or BUNDLED.is_met(cluster) or not cluster.with_role(Role.INGRESS):
+        return cluster
+    hosts = tuple(replace(host, roles=host.roles - ingress or host.roles) for host in cluster.hosts)
+    left_out = (*cluster.origins.left_out, LeftOut(key=key_of(Role.INGRESS), reason=BUNDLED.reason))
+    return replace(cluster, hosts=hosts, origins=replace(cluster.origins, left_out=left_out))
 
 
 def _with_setting(cluster: Cluster, path: KeyPath, value: Any) -> Cluster:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import re
-import textwrap
 from collections.abc import Iterator, Mapping
 from typing import Any
 
 from mesosctl.inventory.spec import HOST, INVENTORY
 from mesosctl.inventory.spec_lists import LISTS
+from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.settings.section import Key, Section
 
 _HEADER = """\
@@ -24,7 +23,6 @@ _HOSTS: Mapping[str, Mapping[str, Any]] = {
     "node4": {"address": "192.0.2.14", "roles": ("agent",)},
     "node5": {"address": "192.0.2.15", "roles": ("agent",)},
 }
-_WIDTH = 100
 
 
 def example() -> str:
@@ -34,37 +32,6 @@ def example() -> str:
         if key.name not in LISTS.values():
             lines += ["", *_key(key, "")]
     return "\n".join(lines) + "\n"
-
-
-def comment(text: str, indent: str) -> list[str]:
-    """A text as comment lines."""
-    return [f"{indent}# {line}" for line in textwrap.wrap(text, _WIDTH - len(indent), break_long_words=False)]
-
-
-def flow(value: Any) -> str:
-    """A value of the model as YAML on one line."""
-    if value is None:
-        return "null"
-    if isinstance(value, bool):
-        return "true" if value else "false"
-    if isinstance(value, (int, float)):
-        return f"{value:g}" if isinstance(value, float) else str(value)
-    if isinstance(value, Mapping):
-        return "{" + ", ".join(f"{flow(key)}: {flow(item)}" for key, item in value.items()) + "}"
-    if isinstance(value, tuple):
-        return "[" + ", ".join(flow(item) for item in value) + "]"
-    return _text(str(value))
-
-
-def _text(text: str) -> str:
-    """Text without quotes, if every YAML reader takes it for text."""
-    word = re.fullmatch(r"[A-Za-z/~][A-Za-z0-9_./~@+-]*(:[A-Za-z0-9_./~@+-]+)*", text)
-    address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text)
-    if (word or address) and text.lower() not in ("true", "false", "yes", "no", "on", "off", "null", "y", "n", "~"):
-        return text
-    import json
-
-    return json.dumps(text, ensure_ascii=False)
 
 
 def described(key: Key, indent: str) -> list[str]:

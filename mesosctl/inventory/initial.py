@@ -12,11 +12,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.inventory.example import comment, flow
+from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import HARDENING, INVENTORY
+from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
+from mesosctl.settings import host_entry
+from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
 from mesosctl.tasks.ingress.settings import SETTINGS as INGRESS
@@ -64,30 +67,33 @@ class GivenHost(NamedTuple):
     port: int
 
 
-def targets(arguments: Sequence[str]) -> tuple[GivenHost, ...]:
-    """The hosts of `[NAME=][USER@]ADDRESS[:PORT]` each; nodes with an IP address and no name become node1, node2…
+def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) -> tuple[GivenHost, ...]:
+    """The hosts of `[NAME=][USER@]ADDRESS[:PORT]` each; hosts with an IP address and no name become node1, node2…
 
     Raises UsageError.
     """
-    taken = {name for name, _ in map(_split, arguments) if name}
-    found: list[GivenHost] = []
-    for argument in arguments:
-        name, rest = _split(argument)
-        match = re.fullmatch(
-            r"(?:([^@]+)@)?(\[[^\]]+\]|[^:@]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*:[^@]*?)(?::([0-9]{1,5}))?", rest
-        )
-        if not match or not 1 <= int(match[3] or 22) <= 65535:
-            raise UsageError(f"`{argument}` is not a valid host", fix="use the form [NAME=][USER@]ADDRESS[:PORT]")
-        address = _parsed(form.ADDRESS, match[2], argument)
-        if not name:
-            name = address if re.search(r"[^0-9.]", address) and ":" not in address else free_name(taken)
+    entries = [_entry(argument) for argument in arguments]
+    taken = {entry.name for entry in entries if entry.name}
+    hosts = []
+    for entry in entries:
+        is_numbered = entry.has_ip_address and not are_named_after_address
+        name = entry.name or (free_name(taken) if is_numbered else name_of(entry.address))
         taken.add(name)
-        user = _parsed(form.LOGIN, match[1] or "root", argument)
-        found.append(GivenHost(_parsed(form.HOST_NAME, name, argument), address, user, int(match[3] or 22)))
-    repeated = [name for name, count in Counter(target.name.lower() for target in found).items() if count > 1]
+        hosts.append(GivenHost(name, entry.address, entry.user or "root", entry.port or 22))
+    repeated = [name for name, count in Counter(host.name.lower() for host in hosts).items() if count > 1]
     if repeated:
         raise UsageError(f"the host {repeated[0]} is given twice")
-    return tuple(found)
+    return tuple(hosts)
+
+
+def _entry(argument: str) -> HostEntry:
+    try:
+        return host_entry.parse(argument)
+    except Wrong as wrong:
+        shown = re.sub(r":[^@]*@", ":***@", argument)
+        if wrong.message:
+            raise UsageError(f"`{shown}`: {wrong.message}") from None
+        raise UsageError(f"`{shown}` is not a valid host", fix=f"use the form {host_entry.SYNTAX}") from None
 
 
 def initial(
@@ -163,11 +169,6 @@ def _ingress(domains: Sequence[str]) -> list[str]:
     names = tuple(dict.fromkeys(_parsed(key.kind.item, name.lower(), f"--domain {name}") for name in domains))
     section = ["ingress:", f"  domains: {flow(names) if names else key.example}"]
     return [*comment(key.doc, ""), *(section if names else (f"# {line}" for line in section))]
-
-
-def _split(argument: str) -> tuple[str, str]:
-    name, equals, rest = argument.partition("=")
-    return (name, rest) if equals else ("", argument)
 
 
 def _parsed(kind: Text, text: str, argument: str) -> str:

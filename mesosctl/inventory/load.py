@@ -12,7 +12,8 @@ from mesosctl.inventory.invisible import as_it_looks, invisible_characters
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, elsewhere
 from mesosctl.inventory.spec_lists import with_canonical_keys
-from mesosctl.model import NOTHING, Cluster
+from mesosctl.model import NOTHING, Cluster, learned
+from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, Problem, Severity
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
@@ -99,7 +100,7 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
         values["hosts"] = {**values.get("hosts", {}), **{name: {"address": alone[name]} for name in alone}}
     cluster = assemble(values, path, reader)
     check(cluster, reader)
-    return cluster
+    return learned.applied(cluster, learned.read(ClusterState(cluster.state_dir)))
 
 
 def _unreadable(path: Path, message: str) -> Loaded:

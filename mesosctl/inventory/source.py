@@ -11,7 +11,7 @@ from mesosctl.settings.problem import Problem
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
 from mesosctl.text import decoded
 
-_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
+LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Line ends of YAML 1.1."""
 _ILLEGAL = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x84\x86-\x9f\ud800-\udfff\ufffe\uffff]")
 """Characters that YAML 1.1 forbids."""
@@ -34,10 +34,10 @@ class Source:
             text = decoded(data)
         except UnicodeDecodeError as error:
             before = decoded(data[: error.start], "replace")
-            self.lines = _BREAK.split(decoded(data, "replace"))
+            self.lines = LINE_BREAK.split(decoded(data, "replace"))
             reader.error(_mark(before), "this is not UTF-8 text")
             return
-        self.lines = _BREAK.split(text)
+        self.lines = LINE_BREAK.split(text)
         illegal = [match.start() for match in _ILLEGAL.finditer(text)]
         for start in illegal[:10]:
             reader.error(_mark(text[:start]), f"the character U+{ord(text[start]):04X} is not allowed in YAML")
@@ -71,7 +71,7 @@ class Source:
 
 def _mark(before: str) -> Mark:
     """The place right after a text."""
-    lines = _BREAK.split(before)
+    lines = LINE_BREAK.split(before)
     return Mark(len(lines), len(lines[-1]) + 1)
 
 

@@ -476,6 +476,12 @@ INVENTORY = Section(
         default=model.NOTHING,
         example="{databases: {hosts: [a1, a2], zone: fra-1}, a3: {work_dir: /srv/mesos}}",
     ),
+    Key(
+        "optional_roles",
+        ListOf(Choice({str(model.Role.INGRESS): model.Role.INGRESS}), example="ingress"),
+        "Roles that are left out with a note, instead of refused, where a host or the distribution cannot have them.",
+        example="[ingress]",
+    ),
     Key("proxy", PROXY, PROXY.doc, common=True),
     Key("selinux", Choice({str(mode): mode for mode in model.SelinuxMode}), "SELinux mode.", common=True),
     Key(

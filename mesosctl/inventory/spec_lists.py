@@ -76,6 +76,18 @@ def with_canonical_keys(root: nodes.Node) -> nodes.Node:
     return nodes.Mapping(root.mark, {renamed.get(word, word): entry for word, entry in root.entries.items()})
 
 
+def list_keys(root: nodes.Node | None) -> list[str]:
+    """The keys of a document that list hosts, as it spells them."""
+    if not isinstance(root, nodes.Mapping):
+        return []
+    words = {word for key in KEYS for word in (key.name, *key.synonyms)}
+    return [
+        word
+        for word, (_, node) in root.entries.items()
+        if word in words or (word in ALSO_SECTIONS and _lists_hosts(node))
+    ]
+
+
 def _lists_hosts(node: nodes.Node) -> bool:
     """A single word is not taken for a host: it is more likely `true` or `off`."""
     return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

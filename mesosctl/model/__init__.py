@@ -157,9 +157,13 @@ class Host:
     key: Secret | None = None
     with_names: bool = False
     """Whether the cluster has names."""
+    left_out: frozenset[Role] = frozenset()
+    """Roles that it would have by default, but that its system does not support."""
 
     def has(self, role: Role) -> bool:
-        return role in self.roles or (role is Role.NAMES and self.with_names and Role.AGENT in self.roles)
+        if role is Role.NAMES:
+            return self.with_names and Role.AGENT in self.roles and role not in self.left_out
+        return role in self.roles
 
     def origin(self, *setting: str) -> tuple[str, ...]:
         """The key of the inventory from which its agent has a setting, such as `"flags", "isolation"`."""
@@ -515,6 +519,8 @@ class Cluster:
     hardening: Hardening = Hardening()
     state_dir: Path
     """The control machine's folder for this cluster's known_hosts, keys, audit log and lock."""
+    optional_roles: tuple[Role, ...] = ()
+    """Roles that are left out where they are not supported, instead of being refused."""
     proxy: Proxy = Proxy()
     selinux: SelinuxMode = SelinuxMode.PERMISSIVE
     firewall: FirewallMode = FirewallMode.UNMANAGED

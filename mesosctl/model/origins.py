@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from mesosctl.frozen import frozen
 from mesosctl.text import host_list
@@ -19,6 +20,32 @@ class LeftOut:
 
 
 @frozen(kw_only=True)
+class ZooKeeperIds:
+    """The ids that an ensemble has given out."""
+
+    servers: tuple[tuple[int, str], ...] = ()
+    """Each id with the address of its server. Empty if the inventory has the ids."""
+    retired: tuple[int, ...] = ()
+    """Those of former servers, which no other server gets."""
+
+
+class Unsupported(NamedTuple):
+    """A role that a host cannot have."""
+
+    address: str
+    role: str
+    reason: str
+
+
+@frozen(kw_only=True)
+class Learned:
+    """What only the hosts can tell. A run reads it from their facts; other commands use what the last run saw."""
+
+    zookeeper: ZooKeeperIds = ZooKeeperIds()
+    unsupported: tuple[Unsupported, ...] = ()
+
+
+@frozen(kw_only=True)
 class Origins:
     has_lists: bool = False
     """The inventory lists its hosts by role. It then has no ZooKeeper ids: the hosts record them."""
@@ -27,6 +54,7 @@ class Origins:
     edition: frozenset[str] = frozenset()
     """The keys, as paths with dots, whose values come from the edition of the defaults."""
     left_out: tuple[LeftOut, ...] = ()
+    learned: Learned = Learned()
 
 
 def notes(left_out: Iterable[LeftOut]) -> list[str]:

@@ -34,8 +34,13 @@ class ClusterState:
 
     @property
     def members(self) -> Path:
-        """The addresses of the hosts, one a line. Only a cluster that was named by mesosctl has this file."""
+        """How the servers are reached, one a line. Only a cluster that was named by mesosctl has this file."""
         return self.folder / "members"
+
+    @property
+    def learned(self) -> Path:
+        """What the last run learned from the hosts, as JSON, for commands that do not collect their facts."""
+        return self.folder / "learned.json"
 
     @property
     def known_hosts(self) -> Path:

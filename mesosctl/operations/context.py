@@ -14,8 +14,9 @@ from mesosctl.engine.run import Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
+from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Cluster, Host, Keys, Secret
+from mesosctl.model import Cluster, Host, Keys, Secret, learned
 from mesosctl.operations import workflow
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
@@ -23,6 +24,7 @@ from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Res
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks.safety_checks import identity
+from mesosctl.tasks.settle import settled
 from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
@@ -84,6 +86,8 @@ class Ledger:
     """The survey while its facts still hold. Runs use them and its connections instead of asking again."""
     reports: list[Report] = field(default_factory=list)
     """Everything that was written."""
+    declared: Cluster | None = None
+    """The cluster of the inventory, if the operation has edited that."""
     sources: dict[Path, BundleSource] = field(default_factory=dict)
 
     @property
@@ -127,10 +131,19 @@ class Context:
 
     def with_inventory(self, text: bytes) -> Context:
         """The cluster as an edited inventory declares it, with the present keys and secrets of this machine."""
-        loaded = read_bytes(text, self.cluster.path)
+        loaded = read_bytes(self._named(text), self.cluster.path)
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
-        return self.with_cluster(self.passwords.given_to(loaded.cluster, loaded.cluster.hosts))
+        cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
+        return self.with_cluster(self.passwords.given_to(cluster, cluster.hosts)).settled()
+
+    def settled(self) -> Context:
+        """With what the surveyed hosts add to the inventory; see `mesosctl.tasks.settle`."""
+        cluster, survey = settled(self.cluster, self.facts), self.ledger.survey
+        if survey and survey.cluster == self.cluster:
+            survey.cluster = cluster
+        selected = tuple(cluster.host(host.name) for host in self.limit.hosts)
+        return replace(self, cluster=cluster, limit=replace(self.limit, hosts=selected))
 
     def with_keys(self, keys: Keys) -> Context:
         return replace(self, cluster=replace(self.cluster, keys=keys))
@@ -222,12 +235,15 @@ class Context:
 
     def write_inventory(self, text: bytes) -> Context:
         """Replace the inventory. Returns the context of the cluster that it declares."""
-        from mesosctl.inventory import edit
-
         edited = self.with_inventory(text)
         self.changing(self.cluster.path.name)
-        edit.write(self.cluster.path, text)
+        edit.write(self.cluster.path, self._named(text))
+        self.ledger.declared = edited.cluster
         return edited
+
+    def _named(self, text: bytes) -> bytes:
+        """Without a name, an inventory with other masters would describe another cluster."""
+        return edit.with_name(self.cluster.path, text, self.cluster.name)
 
     def _begin_writing(self) -> None:
         if not self.ledger.writable:

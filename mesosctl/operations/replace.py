@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.initial import targets
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.operations import remove, workflow
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context, expect
@@ -87,7 +87,10 @@ class Replace(Operation[Succession, Outcome]):
     def _inventory(self, cluster: Cluster) -> bytes:
         old, force = self._removal.host, self._removal.force
         if not cluster.has_host(self._name):
-            text = edit.with_successor(cluster.path, old.name, self._name, self._address, keep=not force)
+            free_id = learned.next_zookeeper_id(cluster)
+            text = edit.with_successor(
+                cluster.path, old.name, self._name, self._address, keep=not force, zookeeper_id=free_id
+            )
         else:  # an interrupted run has added it
             text = edit.without_host(cluster.path, old.name) if force else edit.read(cluster.path)
         return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
@@ -95,7 +98,7 @@ class Replace(Operation[Succession, Outcome]):
 
 def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
     """Name and address. Raises UsageError."""
-    [target] = targets([text])
+    [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
     if (target.user, target.port) != ("root", 22):
         raise UsageError("the new host uses the SSH login of the old one", fix="specify only NAME=ADDRESS")
     taken = [

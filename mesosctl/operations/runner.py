@@ -12,13 +12,14 @@ from mesosctl.engine import audit
 from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.inventory import naming
 from mesosctl.mask import Mask
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, origins
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.report import HostReport, Report, new_run_id
-from mesosctl.tasks import identity
+from mesosctl.tasks import identity, settle
 from mesosctl.tasks.safety_checks import authority
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
@@ -58,10 +59,16 @@ def perform(
             stack.enter_context(_locked_and_audited(context, hosts))
         witnesses = [host for host in _witnesses(context.cluster) if host.name not in operation.lost()]
         context.survey(hosts, witnesses, may_shrink=operation.may_shrink)
+        context = context.settled()
+        if operation.shows_left_out:
+            for note in origins.notes(context.cluster.origins.left_out):
+                context.events.warn(f"note: {note}")
         for precondition in operation.preconditions():
             precondition(context)
         plan = operation.plan(context)
         show(plan)
+        if not (dry_run or plan.pending):
+            settle.remember(context.cluster)
         if dry_run or not plan.pending:
             ledger.reports += [plan.report] if plan.report else []
             return Performed(plan, None)
@@ -89,6 +96,20 @@ def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
         # Exit code 4 promises that nothing was changed.
         what = error.text("stopped before the next step") if isinstance(error, SafetyRefusal) else error.what
         raise MesosctlError(what, where=error.where, fix="\n  ".join(filter(None, (error.fix, CONTINUE)))) from None
+    finally:
+        if context.ledger.has_changed:
+            _remember(context)
+
+
+def _remember(context: Context) -> None:
+    """Note on this machine what later commands need. That comes last, so that a refused run leaves no trace."""
+    cluster = context.ledger.declared or context.cluster
+    try:
+        settle.remember(cluster)
+        if note := naming.claim(cluster, is_new=context.cluster.origins.is_unnamed):
+            context.events.warn(f"note: {note}")
+    except MesosctlError as error:  # it must not hide the operation's own result
+        context.events.warn(f"warning: {error}")
 
 
 @contextmanager

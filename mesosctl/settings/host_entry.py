@@ -23,6 +23,10 @@ class HostEntry(NamedTuple):
     user: str | None = None
     port: int | None = None
 
+    @property
+    def has_ip_address(self) -> bool:
+        return ":" in self.address or bool(re.fullmatch(r"[0-9.]+", self.address))
+
 
 def parse(text: str) -> HostEntry:
     """Raises Wrong."""
@@ -35,6 +39,16 @@ def parse(text: str) -> HostEntry:
         user=_user(match["user"]) if match["user"] else None,
         port=int(match["port"]) if match["port"] else None,
     )
+
+
+def text(entry: HostEntry) -> str:
+    """The opposite of `parse`."""
+    name = f"{entry.name}=" if entry.name else ""
+    user = f"{entry.user}@" if entry.user else ""
+    if not entry.port:
+        return f"{name}{user}{entry.address}"
+    address = f"[{entry.address}]" if ":" in entry.address else entry.address
+    return f"{name}{user}{address}:{entry.port}"
 
 
 def _user(text: str) -> str:

@@ -7,9 +7,9 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory.example import comment, flow
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec import INVENTORY
+from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.takeover.cluster import Other
 from mesosctl.takeover.draft import Draft, Place, keys_of
 

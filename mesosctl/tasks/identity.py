@@ -5,10 +5,13 @@ It is not in the host's manifest, so the `reset` of a release that does not know
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import ClusterRecord
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.once import once_per_cluster
+from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource
 from mesosctl.templates.filters import sh
@@ -26,10 +29,19 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     record = record_of(cluster, host, facts)
     if record == facts.identity.record:
         return []
-    lines = (f"name {record.name}", f"servers {' '.join(record.servers)}", f"addresses {' '.join(record.addresses)}")
-    text = f"printf '%s\\n' {' '.join(map(sh, lines))}"
+    text = f"printf '%s\\n' {' '.join(map(sh, _lines(record)))}"
     check, apply = f'[ "$(cat {PATH})" = "$({text})" ]', f"{text} >{PATH}.new && mv {PATH}.new {PATH}"
     return [Command(name=RESOURCE, check=check, apply=apply)]
+
+
+def _lines(record: ClusterRecord) -> Iterator[str]:
+    yield f"name {record.name}"
+    yield f"servers {' '.join(record.servers)}"
+    yield f"addresses {' '.join(record.addresses)}"
+    if record.zookeeper.servers:
+        yield f"zookeeper_ids {' '.join(f'{number}={address}' for number, address in record.zookeeper.servers)}"
+    if record.zookeeper.retired:
+        yield f"retired_ids {' '.join(map(str, record.zookeeper.retired))}"
 
 
 def removed() -> Resource:
@@ -40,7 +52,8 @@ def removed() -> Resource:
 def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """A host keeps its former addresses, because hosts that missed the change still know it by them."""
     addresses = tuple(sorted({host.address, *own_addresses(facts)}))
-    return ClusterRecord(name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses)
+    ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
+    return ClusterRecord(name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses, zookeeper=ids)
 
 
 def own_addresses(facts: Facts) -> set[str]:

@@ -90,9 +90,13 @@ def test_a_successor_has_the_settings_of_the_old_host(tmp_path: Path, keys: str)
     path.write_text(text)
     new = "  m2:\n    address: 10.0.0.9\n    roles: [zookeeper, master]\n    zookeeper_id: 2  # for ever\n"
     old = text[text.index("  m1:") : text.index("\n  a1:")]
-    assert edit.with_successor(path, "m1", "m2", "10.0.0.9", keep=False).decode() == text.replace(old, new)
-    assert edit.with_successor(path, "m1", "m2", "10.0.0.9", keep=True).decode() == text.replace(old, old + new)
-    one_line = edit.with_successor(path, "a2", "a3", "10.0.0.9", keep=False).decode()
+    assert edit.with_successor(path, "m1", "m2", "10.0.0.9", keep=False, zookeeper_id=2).decode() == text.replace(
+        old, new
+    )
+    assert edit.with_successor(path, "m1", "m2", "10.0.0.9", keep=True, zookeeper_id=2).decode() == text.replace(
+        old, old + new
+    )
+    one_line = edit.with_successor(path, "a2", "a3", "10.0.0.9", keep=False, zookeeper_id=2).decode()
     assert one_line == text.replace("a2: {address: 10.0.0.3", "a3: {address: 10.0.0.9")
 
 
@@ -101,7 +105,19 @@ def test_lost_hosts_are_one_line(tmp_path: Path) -> None:
     one = edit.with_lost_host(path, TEXT.encode(), "10.0.0.8")
     assert one.decode() == TEXT + "lost_hosts: [10.0.0.8]\n"
     two = edit.with_lost_host(path, one + b"# end\n", "fd00::8")
-    assert two.decode() == TEXT + "lost_hosts: [10.0.0.8, 'fd00::8']\n# end\n"
+    assert two.decode() == TEXT + 'lost_hosts: [10.0.0.8, "fd00::8"]\n# end\n'
     assert edit.with_lost_host(path, two, "10.0.0.8") == two
-    with pytest.raises(RefusedError, match=r"in one line, with 10\.0\.0\.9"):
-        edit.with_lost_host(path, b"lost_hosts:\n- 10.0.0.8\n", "10.0.0.9")
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("lost_hosts:\n- 10.0.0.8  # burnt\n", "lost_hosts:\n- 10.0.0.8  # burnt\n- 10.0.0.9\n"),
+        ("lost_hosts: [10.0.0.8]  # burnt\n", "lost_hosts: [10.0.0.8, 10.0.0.9]  # burnt\n"),
+        ("lost_hosts: 10.0.0.8", "lost_hosts: 10.0.0.8, 10.0.0.9"),
+        ("lost_hosts: []  # none\n", "lost_hosts: [10.0.0.9]  # none\n"),
+        ("name: c", "name: c\nlost_hosts: [10.0.0.9]\n"),
+    ],
+)
+def test_lost_hosts_keep_their_form(before: str, after: str) -> None:
+    assert edit.with_lost_host(Path("inventory.yaml"), before.encode(), "10.0.0.9").decode() == after

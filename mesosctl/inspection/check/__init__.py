@@ -75,9 +75,7 @@ CHECKS: tuple[Check, ...] = (
     Check("mixed-roles", "No host of a secured cluster runs both tasks and ZooKeeper, a master or Marathon."),
     Check("agent-secrets", "No agent-only host or removed host has had a secret that is still valid elsewhere."),
     Check("volume-trash", "Agents keep destroyed persistent volumes for a while."),
-    Check(
-        "defaults", "The inventory has the settings for production that `init` writes, or overrides them explicitly."
-    ),
+    Check("defaults", "The inventory has an edition of the defaults for production, or sets their keys itself."),
     Check("safety", "No safety check refuses `bootstrap`: it would lose no data, and there are packages for the host."),
 )
 
@@ -133,7 +131,9 @@ def findings(
     neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
     """
     from mesosctl.inspection.check import defaults, safety, security, zookeeper_tls
+    from mesosctl.tasks.settle import settled
 
+    cluster = settled(cluster, {**unchecked, **facts})
     found: list[CheckResult] = []
     clock = median(each.clock for each in facts.values()) if facts else 0.0
     for host in cluster.hosts:

@@ -191,9 +191,15 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
     if not can_run_haproxy(facts):
         what = "names need systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later"
         yield Refusal("names-system", host.name, what, "set names.enabled to false")
-    network = IPv4Network(cluster.names.network)
-    routes = (route for route in facts.network.routes if route.device != SERVICE)
-    hidden = (each for each in routes if each.network.overlaps(network))
-    if route := next((each for each in hidden if each.direct or each.network.subnet_of(network)), None):
-        what = f"names.network {network} overlaps {route.network} on {route.device}"
+    if what := network_conflict(cluster, facts):
         yield Refusal("names-network", host.name, what, "set names.network to a network that the hosts do not use")
+
+
+def network_conflict(cluster: Cluster, facts: Facts) -> str:
+    """Says which of the host's routes the names would hide; "" if there is none."""
+    network = IPv4Network(cluster.names.network)
+    for route in facts.network.routes:
+        is_hidden = route.network.overlaps(network) and (route.direct or route.network.subnet_of(network))
+        if is_hidden and route.device != SERVICE:
+            return f"names.network {network} overlaps {route.network} on {route.device}"
+    return ""

@@ -13,13 +13,15 @@ from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import addresses_in
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, named_servers
+from mesosctl.model.state import ClusterState
 from mesosctl.tasks import identity
 from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks import authority
 
 OTHER_CLUSTER = "other-cluster"
 CLUSTER_NAME = "cluster-name"
+COPIED_INVENTORY = "copied-inventory"
 MOVE = "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
 
 
@@ -50,6 +52,7 @@ def refusals(
         (_refuse_group(cluster, group, facts) for group in foreign),
         _other_members(cluster, members, names, may_shrink=may_shrink),
         _other_names(cluster, members),
+        _copied_inventory(cluster, members),
         authority.refusals(cluster, {name: each.identity.authorities for name, each in members.items()}),
     ):
         if left := [refusal for refusal in kind if not (refusal.may_be_accepted and refusal.id in accepted)]:
@@ -132,11 +135,32 @@ def _other_members(
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     recorded = {name: each.identity.record.name for name, each in facts.items() if each.identity.record}
     for other in sorted(set(recorded.values()) - {cluster.name}):
+        fix = (
+            "check the inventory and the addresses in it. To rename the cluster, first copy the files of "
+            f"{cluster.state_dir.with_name(other)} to {cluster.state_dir}"
+        )
+        if cluster.origins.is_unnamed:
+            fix = f"if these are the right hosts, write `name: {other}` into the inventory"
         yield Refusal(
             CLUSTER_NAME,
             ", ".join(host for host, name in recorded.items() if name == other),
             f"belongs to the cluster {other}, but the inventory describes {cluster.name}",
-            f"check the inventory and the addresses in it. To rename the cluster, first copy the files of "
-            f"{cluster.state_dir.with_name(other)} to {cluster.state_dir}",
+            fix,
+            may_be_accepted=True,
+        )
+
+
+def _copied_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+    """A name that mesosctl wrote into an inventory is easily copied with the file, and the secrets would go with it."""
+    known = named_servers.read(ClusterState(cluster.state_dir))
+    is_member = any(host_facts.identity.record for host_facts in facts.values())
+    if known and facts and not is_member and not known & named_servers.of(cluster):
+        yield Refusal(
+            COPIED_INVENTORY,
+            "",
+            f"{cluster.name} is the name of a cluster with other servers ({some(sorted(known), 'servers')}), "
+            "whose passwords and keys these hosts would get",
+            "if this inventory is a copy for another cluster, delete its `name`. If these hosts replace all of those, "
+            "it is the same cluster",
             may_be_accepted=True,
         )

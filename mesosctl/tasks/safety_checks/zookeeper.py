@@ -154,13 +154,15 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     for host in cluster.with_role(Role.ZOOKEEPER):
         present = _myid(cluster, facts.get(host.name))
         if present and present != str(host.zookeeper_id):
-            yield Refusal(
-                "zookeeper-id",
-                host.name,
-                f"its ZooKeeper has the id {present}, the inventory says {host.zookeeper_id}",
+            what = f"its ZooKeeper has the id {present}, the inventory says {host.zookeeper_id}"
+            fix = (
                 f"set zookeeper_id: {present}, or remove the host from the ensemble and empty its data "
-                "directory before it returns with another id",
+                "directory before it returns with another id"
             )
+            if cluster.origins.has_lists:
+                what = f"its ZooKeeper has the id {present}, which belongs to another server of the ensemble"
+                fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
+            yield Refusal("zookeeper-id", host.name, what, fix)
     ids = {bracketed(host.address): host for host in cluster.with_role(Role.ZOOKEEPER)}
     told: set[str] = set()
     for ensemble in ensembles(cluster, facts):

@@ -53,14 +53,18 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
     found = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
-    wanted = {
-        f"server.{node.zookeeper_id}": f"{'[' + node.address + ']' if ':' in node.address else node.address}"
-        f":{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
-        for node in members
-    }
+    wanted = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
     if len(members) == 1 and not found:
         return
-    assert found == wanted, f"it lists {found}"
+    if cluster.origins.has_lists:  # the ids are the hosts' own
+        assert sorted(found.values()) == sorted(wanted.values()), f"it lists {found}"
+    else:
+        assert found == wanted, f"it lists {found}"
+
+
+def server_line(node: Node, cluster: Cluster) -> str:
+    address = f"[{node.address}]" if ":" in node.address else node.address
+    return f"{address}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
 
 
 @check(Role.ZOOKEEPER)
@@ -86,7 +90,13 @@ def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     """myid is the host's persistent id"""
     found = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
-    assert found == str(node.zookeeper_id), f"it is {found}"
+    if not cluster.origins.has_lists:
+        assert found == str(node.zookeeper_id), f"it is {found}"
+        return
+    assert found.isdecimal(), f"it is {found}"
+    if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
+        listed = settings(host).get(f"server.{found}", "").partition(";")[0]
+        assert listed == server_line(node, cluster), f"it is {found}, which zoo.cfg gives to {listed or 'no server'}"
 
 
 @check(Role.ZOOKEEPER)

@@ -1,0 +1,275 @@
+"""Edits the text of a YAML document, and keeps everything else: comments, order, quotes and line ends.
+
+Each edit says what the document must contain afterwards, and is checked against that. So an anchor, or a layout that
+nobody has thought of, can make an edit fail, but cannot make it change something else.
+"""
+
+from __future__ import annotations
+
+import codecs
+import copy
+import re
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from mesosctl.inventory.source import LINE_BREAK
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.settings import nodes
+from mesosctl.settings.reader import KeyPath
+
+ItemChange = Callable[[str], Sequence[str]]
+"""The items that take the place of an item of a list: none, itself, or others."""
+
+
+class UnsafeEdit(Exception):
+    """The document is laid out in a way that does not allow the edit."""
+
+
+class _Splice(NamedTuple):
+    start: int
+    end: int
+    text: str
+
+
+class Document:
+    """Immutable: every edit returns a new document, or raises UnsafeEdit."""
+
+    def __init__(self, data: bytes) -> None:
+        self.data = data
+        self._bom = codecs.BOM_UTF8 if data.startswith(codecs.BOM_UTF8) else b""
+        self._text = data.decode("utf-8-sig", "replace")
+        self._starts = [0, *(match.end() for match in LINE_BREAK.finditer(self._text))]
+        self._newline = "\r\n" if "\r\n" in self._text else "\n"
+        root = nodes.compose(self._text, _give_up)
+        if not isinstance(root, nodes.Mapping):
+            raise UnsafeEdit
+        self._root = root
+
+    def node(self, path: KeyPath) -> nodes.Node | None:
+        node: nodes.Node = self._root
+        for key in path:
+            if not isinstance(node, nodes.Mapping) or key not in node.entries:
+                return None
+            node = node.entries[key][1]
+        return node
+
+    def value(self, path: KeyPath) -> Any:
+        """As dictionaries, lists and texts; None for `null` and for a key that is missing."""
+        node = self.node(path)
+        return _plain(node) if node else None
+
+    def items(self, path: KeyPath) -> list[str]:
+        """The values of a list, which may be written as text."""
+        return _items(self.value(path))
+
+    def line_numbers(self, path: KeyPath) -> range:
+        """The lines of a key and its value, counted from 1. Comments above the key are not among them."""
+        key = self._key(path).mark
+        last = key.line
+        for number in range(key.line + 1, len(self._starts) + 1):
+            line = self._text[self._line_start(number) : self._line_start(number + 1)]
+            if line.strip() and len(line) - len(line.lstrip()) < key.column:
+                break
+            if line.strip():
+                last = number
+        return range(key.line, last + 1)
+
+    def with_value(self, path: KeyPath, value: str, *, written: str = "") -> Document:
+        """With another single value for a key that exists. `written` is its YAML, if that is not the value itself."""
+        node = self.node(path)
+        if not isinstance(node, nodes.Scalar):
+            raise UnsafeEdit
+        start, end = self._offset(node.mark), self._offset(node.end)
+        gap = " " if start == end else ""
+        return self._edited([_Splice(start, end, gap + (written or value))], {path: value})
+
+    def with_key(self, key: str, value: Any, written: str, *, line: int) -> Document:
+        """With a new top-level key in this line."""
+        start = self._line_start(line)
+        text = f"{' ' * (self._root.mark.column - 1)}{key}: {written}{self._newline}"
+        return self._edited([_Splice(start, start, self._line_end_before(start) + text)], {(key,): value})
+
+    @property
+    def first_line(self) -> int:
+        """The line of the first key."""
+        return self._root.mark.line
+
+    @property
+    def end_line(self) -> int:
+        """The line after the last one."""
+        return len(self._starts) + 1
+
+    def without_key(self, path: KeyPath) -> Document:
+        start, end = self._span_of_lines(path)
+        return self._edited([_Splice(start, end, "")], {path: _REMOVED})
+
+    def with_sibling(
+        self, path: KeyPath, key: str, value: Any, rewrite: Callable[[str], str] = str, *, keep: bool
+    ) -> Document:
+        """With a copy of a key's lines under another key, after the original or in its place.
+
+        `rewrite` changes the text of the copy so that it has this `value`.
+        """
+        start, end = self._span_of_lines(path)
+        old = self._key(path)
+        lines = self._text[start : self._offset(old.mark)] + flow(key) + self._text[self._offset(old.end) : end]
+        changes = {(*path[:-1], key): value}
+        if keep:
+            return self._edited([_Splice(end, end, self._line_end_before(end) + rewrite(lines))], changes)
+        return self._edited([_Splice(start, end, rewrite(lines))], {path: _REMOVED, **changes})
+
+    def with_items(self, changes: Mapping[KeyPath, ItemChange]) -> Document:
+        """With the items of these lists changed. They are edited together, because one may be an alias of another."""
+        splices: dict[int, list[_Splice]] = {}
+        expected = {}
+        for path, change in changes.items():
+            before = self.items(path)
+            after = [new for item in before for new in change(item)]
+            if after != before:
+                expected[path] = after
+                if id(self.node(path)) not in splices:
+                    splices[id(self.node(path))] = self._changed(path, change) if after else self._emptied(path)
+        return self._edited([splice for of_list in splices.values() for splice in of_list], expected)
+
+    def with_last_item(self, key: str, item: str) -> Document:
+        """With one more item in a top-level list, which is created if it is missing."""
+        node, items = self.node((key,)), self.items((key,))
+        if item in items:
+            return self
+        if items:
+            return self.with_items({(key,): lambda old: [old, item] if old == items[-1] else [old]})
+        if node is None:
+            return self.with_key(key, [item], flow((item,)), line=self.end_line)
+        start = self._offset(node.mark)
+        if isinstance(node, nodes.Sequence):
+            return self._edited([_Splice(start + 1, start + 1, flow(item))], {(key,): [item]})
+        end = self._offset(node.end) if isinstance(node, nodes.Scalar) else start
+        gap = " " if start == end else ""
+        return self._edited([_Splice(start, end, gap + flow((item,)))], {(key,): [item]})
+
+    def _changed(self, path: KeyPath, change: ItemChange) -> list[_Splice]:
+        is_text = isinstance(self.node(path), nodes.Scalar)
+        splices = []
+        for item, start, end in self._spans(path):
+            replacement = list(change(item))
+            if replacement == [item]:
+                continue
+            written = [self._text[start:end] if new == item else new if is_text else flow(new) for new in replacement]
+            splices.append(self._replaced(start, end, written, is_text=is_text))
+        return splices
+
+    def _replaced(self, start: int, end: int, written: Sequence[str], *, is_text: bool) -> _Splice:
+        """Puts any number of items in the place of one. Its comment stays with the first of them."""
+        line_start = self._text.rfind("\n", 0, start) + 1
+        line_end = self._text.find("\n", end) + 1 or len(self._text)
+        before, after = self._text[line_start:start], self._text[end:line_end]
+        is_alone = re.fullmatch(r"\s*(- +)?", before) and re.fullmatch(r"\s*,?\s*(#.*\s*)?", after)
+        if is_alone and not written:
+            return _Splice(line_start, line_end, "")
+        if is_alone and (is_text or "-" in before) and not after.lstrip().startswith(","):
+            more = "".join(f"{before}{item}{self._newline}" for item in written[1:])
+            return _Splice(start, line_end, written[0] + after + (more and self._line_end_before(line_end) + more))
+        if written:
+            return _Splice(start, end, ", ".join(written))
+        if separator := re.match(r"[ \t]*,[ \t]*(?=[^\s#])|[ \t]*,|[ \t]+(?=[^\s#\]])", after):
+            return _Splice(start, end + separator.end(), "")
+        return _Splice(line_start + len(re.sub(r"(?<=\S)[ \t]*,?[ \t]*$", "", before)), end, "")
+
+    def _emptied(self, path: KeyPath) -> list[_Splice]:
+        """A list without items is written `[]`, because `null` may mean something else."""
+        node = self.node(path)
+        if isinstance(node, nodes.Scalar):
+            start, end = self._offset(node.mark), self._offset(node.end)
+            return [_Splice(start, end, "[]" + (self._newline if self._text[:end].endswith("\n") else ""))]
+        splices = self._changed(path, lambda item: [])
+        colon = self._text.index(":", self._offset(self._key(path).end)) + 1
+        is_flow = re.match(r"(\s|#.*|&\S+)*\[", self._text[colon:])
+        return splices if is_flow else [*splices, _Splice(colon, colon, " []")]
+
+    def _spans(self, path: KeyPath) -> list[tuple[str, int, int]]:
+        """Each item of a list, with its start and end in the text."""
+        node = self.node(path)
+        if isinstance(node, nodes.Sequence):
+            scalars = (item for item in node.items if isinstance(item, nodes.Scalar))
+            return [(item.text, self._offset(item.mark), self._offset(item.end)) for item in scalars]
+        assert isinstance(node, nodes.Scalar)
+        spans, position = [], self._offset(node.mark)
+        if self._text[position] in "|>":  # the header of a block may have a comment
+            position = self._line_start(node.mark.line + 1)
+        for word in self.items(path):
+            start = self._text.find(word, position, self._offset(node.end))
+            if start < 0:
+                raise UnsafeEdit
+            position = start + len(word)
+            spans.append((word, start, position))
+        return spans
+
+    def _edited(self, splices: Sequence[_Splice], changes: Mapping[KeyPath, Any]) -> Document:
+        """The document after the splices, which must differ from this one by exactly these changes."""
+        text = self._text
+        for splice in sorted(splices, reverse=True):
+            text = text[: splice.start] + splice.text + text[splice.end :]
+        edited = Document(self._bom + text.encode())
+        expected, actual = self.value(()), edited.value(())
+        for path, value in changes.items():
+            expected = _with_change(expected, path, value)
+            if isinstance(value, list):
+                actual = _with_change(actual, path, edited.items(path))
+        if actual != expected:
+            raise UnsafeEdit
+        return edited
+
+    def _key(self, path: KeyPath) -> nodes.Scalar:
+        parent = self.node(path[:-1])
+        if not isinstance(parent, nodes.Mapping) or path[-1] not in parent.entries:
+            raise UnsafeEdit
+        return parent.entries[path[-1]][0]
+
+    def _span_of_lines(self, path: KeyPath) -> tuple[int, int]:
+        lines = self.line_numbers(path)
+        return self._line_start(lines.start), self._line_start(lines.stop)
+
+    def _line_start(self, number: int) -> int:
+        return self._starts[number - 1] if number <= len(self._starts) else len(self._text)
+
+    def _line_end_before(self, offset: int) -> str:
+        """The line end that is missing if the file ends here without one."""
+        return self._newline if offset and self._text[offset - 1] not in "\r\n" else ""
+
+    def _offset(self, mark: nodes.Mark) -> int:
+        return self._line_start(mark.line) + mark.column - 1
+
+
+_REMOVED = object()
+
+
+def _give_up(mark: nodes.Mark, message: str) -> None:
+    raise UnsafeEdit
+
+
+def _plain(node: nodes.Node) -> Any:
+    if isinstance(node, nodes.Mapping):
+        return {key: _plain(value) for key, (_, value) in node.entries.items()}
+    if isinstance(node, nodes.Sequence):
+        return [_plain(item) for item in node.items]
+    return None if node.null else node.text
+
+
+def _items(value: Any) -> list[str]:
+    if isinstance(value, str):
+        return value.replace(",", " ").split()
+    return list(value) if isinstance(value, list) else []
+
+
+def _with_change(mapping: Any, path: KeyPath, value: Any) -> Any:
+    """A mapping that loses its last key becomes `null`, as its text does."""
+    if not isinstance(mapping, dict | None):
+        raise UnsafeEdit
+    changed = copy.copy(mapping) or {}
+    if len(path) > 1:
+        changed[path[0]] = _with_change(changed.get(path[0]), path[1:], value)
+    elif value is _REMOVED:
+        del changed[path[0]]
+    else:
+        changed[path[0]] = value
+    return changed or None

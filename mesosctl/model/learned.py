@@ -1,0 +1,102 @@
+"""Completes a cluster with what only its hosts can tell: ZooKeeper's ids, and the roles that a host cannot have.
+
+`mesosctl.tasks.settle` reads that from the hosts' facts. The control machine keeps a copy for commands that collect no
+facts, such as `status` and `render`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.origins import Learned, LeftOut, Unsupported, ZooKeeperIds
+from mesosctl.model.state import ClusterState
+
+
+def applied(cluster: Cluster, learned: Learned) -> Cluster:
+    """The cluster with these findings in place of earlier ones. A new ZooKeeper server gets an id that none has had."""
+    if learned == cluster.origins.learned == Learned():
+        return cluster
+    ids = _ids_by_address(cluster, learned.zookeeper) if cluster.origins.has_lists else {}
+    reasons = {(item.address, item.role): item.reason for item in learned.unsupported}
+    hosts = []
+    left_out: dict[tuple[Role, str], list[str]] = {}
+    for host in cluster.hosts:
+        roles = [role for role in optional_roles(cluster, host) if (host.address, role) in reasons]
+        for role in roles:
+            left_out.setdefault((role, reasons[host.address, role]), []).append(host.name)
+        hosts.append(_completed(host, frozenset(roles), ids.get(host.address, host.zookeeper_id)))
+    everywhere = (default for default in cluster.origins.left_out if not default.hosts)
+    on_hosts = (LeftOut(key=key_of(role), reason=why, hosts=tuple(names)) for (role, why), names in left_out.items())
+    origins = replace(cluster.origins, learned=learned, left_out=(*everywhere, *on_hosts))
+    return replace(cluster, hosts=tuple(hosts), origins=origins)
+
+
+def optional_roles(cluster: Cluster, host: Host) -> Iterator[Role]:
+    """The roles that a host has only by default. Its only role is never one of them."""
+    if host.with_names and host.has(Role.AGENT) and key_of(Role.NAMES) in cluster.origins.edition:
+        yield Role.NAMES
+    declared = _declared_roles(host)
+    yield from (role for role in cluster.optional_roles if role in declared and len(declared) > 1)
+
+
+def key_of(role: Role) -> str:
+    """What a note calls the setting that gives hosts this role."""
+    return "names.enabled" if role is Role.NAMES else f"the role {role}"
+
+
+def next_zookeeper_id(cluster: Cluster) -> int:
+    """An id above all that the ensemble has, or has had."""
+    present = (host.zookeeper_id or 0 for host in cluster.hosts)
+    return max((0, *present, *cluster.origins.learned.zookeeper.retired)) + 1
+
+
+def _declared_roles(host: Host) -> frozenset[Role]:
+    return host.roles | (host.left_out - {Role.NAMES})
+
+
+def _completed(host: Host, left_out: frozenset[Role], zookeeper_id: int | None) -> Host:
+    if (left_out, zookeeper_id) == (host.left_out, host.zookeeper_id):
+        return host
+    return replace(host, roles=_declared_roles(host) - left_out, left_out=left_out, zookeeper_id=zookeeper_id)
+
+
+def _ids_by_address(cluster: Cluster, known: ZooKeeperIds) -> Mapping[str, int]:
+    """ZooKeeper 3.4 lets a server join only with an id above all others, so gaps are not filled either."""
+    recorded = {address: number for number, address in known.servers}
+    highest = max((0, *recorded.values(), *known.retired))
+    ids = {}
+    for host in cluster.with_role(Role.ZOOKEEPER):
+        if host.address not in recorded:
+            highest += 1
+        ids[host.address] = recorded.get(host.address, highest)
+    return ids
+
+
+def read(state: ClusterState) -> Learned:
+    """The control machine's copy. A damaged one counts as missing, because the next run writes it again."""
+    try:
+        text = state.learned.read_bytes()
+    except OSError:
+        return Learned()
+    import json  # most clusters have no such file, and every command comes here
+
+    try:
+        stored = json.loads(text)
+        servers = tuple((int(number), str(address)) for number, address in stored["zookeeper_ids"].items())
+        return Learned(
+            zookeeper=ZooKeeperIds(servers=servers, retired=tuple(map(int, stored["retired_ids"]))),
+            unsupported=tuple(Unsupported(*map(str, item)) for item in stored["unsupported"]),
+        )
+    except (ValueError, KeyError, TypeError, AttributeError):
+        return Learned()
+
+
+def as_text(learned: Learned) -> str:
+    """The content of the file that `read` reads."""
+    import json
+
+    ids = learned.zookeeper
+    stored = {"zookeeper_ids": dict(ids.servers), "retired_ids": ids.retired, "unsupported": learned.unsupported}
+    return json.dumps(stored, indent=2) + "\n"

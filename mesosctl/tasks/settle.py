@@ -1,0 +1,50 @@
+"""Settles what an inventory leaves to the hosts: ZooKeeper's ids, and the defaults that a host cannot have.
+
+Every operation does this after its survey, so components only ever see the settled cluster.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Names, Role, learned
+from mesosctl.model.origins import Learned, Unsupported
+from mesosctl.model.state import ClusterState
+from mesosctl.private_files import state_folder, write_private
+from mesosctl.tasks.ingress.service import can_run_haproxy
+from mesosctl.tasks.names import service as names
+from mesosctl.tasks.zookeeper import ids
+
+_OLD_SYSTEM = "that needs systemd and HAProxy 2.4 (Debian 12, Ubuntu 22.04, RHEL 9 or later)"
+
+
+def settled(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """The cluster as these facts complete it. For hosts without facts, what was learned before still holds."""
+    unsupported = tuple(item for host in cluster.hosts for item in _unsupported(cluster, host, facts.get(host.name)))
+    return learned.applied(cluster, Learned(zookeeper=ids.given_out(cluster, facts), unsupported=unsupported))
+
+
+def remember(cluster: Cluster) -> None:
+    """Keep what a settled cluster has learned for later commands. Raises MesosctlError."""
+    state = ClusterState(cluster.state_dir)
+    if learned.read(state) != cluster.origins.learned:
+        with state_folder(state):
+            write_private(state.learned, learned.as_text(cluster.origins.learned))
+
+
+def _unsupported(cluster: Cluster, host: Host, facts: Facts | None) -> Iterator[Unsupported]:
+    if facts is None:
+        yield from (item for item in cluster.origins.learned.unsupported if item.address == host.address)
+        return
+    for role in learned.optional_roles(cluster, host):
+        if reason := _why_unsupported(cluster, role, facts):
+            yield Unsupported(host.address, str(role), reason)
+
+
+def _why_unsupported(cluster: Cluster, role: Role, facts: Facts) -> str:
+    if not can_run_haproxy(facts):
+        return _OLD_SYSTEM
+    # Tasks may already use the names, so a conflict that appears later is refused instead.
+    is_new_default = names.SERVICE not in facts.enabled and cluster.names.network == Names().network
+    return names.network_conflict(cluster, facts) if role is Role.NAMES and is_new_default else ""

@@ -1,0 +1,75 @@
+"""Which ZooKeeper server has which id, and which ids are retired, according to the hosts.
+
+A server that changes its id forgets its votes, and a new server with an old id could be taken for its predecessor. So
+the servers record all ids that were given out (`mesosctl.tasks.identity`), and an inventory with lists needs none.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.errors import RefusedError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role, learned
+from mesosctl.model.origins import ZooKeeperIds
+from mesosctl.tasks import identity
+from mesosctl.tasks.zookeeper.members import ensembles
+
+HIGHEST = 255
+
+Claim = tuple[int, str]
+"""An id, and the address of a server that has it."""
+
+
+def given_out(cluster: Cluster, facts: Mapping[str, Facts]) -> ZooKeeperIds:
+    """The ids once the declared servers are the ensemble. Raises RefusedError if there is none left for a new one."""
+    records = [host.identity.record.zookeeper for host in facts.values() if host.identity.record]
+    records.append(cluster.origins.learned.zookeeper)
+    retired = {number for record in records for number in record.retired}
+    configured = [
+        (number, peer.address.strip("[]")) for peers in ensembles(cluster, facts) for number, peer in peers.items()
+    ]
+    recorded = [claim for record in records for claim in record.servers if claim[0] not in retired]
+    used = retired | {number for number, _ in (*configured, *recorded)}
+    if not cluster.origins.has_lists:
+        return ZooKeeperIds(retired=tuple(sorted(used - {host.zookeeper_id for host in cluster.hosts})))
+    own = _own_ids(cluster, facts, [*configured, *recorded])
+    known = ZooKeeperIds(servers=_first_claims(cluster, [*own, *configured, *recorded]), retired=tuple(used))
+    members = learned.applied(cluster, replace(cluster.origins.learned, zookeeper=known)).with_role(Role.ZOOKEEPER)
+    servers = {host.zookeeper_id or 0: host.address for host in members}
+    if max(servers, default=0) > HIGHEST:
+        raise RefusedError(
+            f"the ensemble has given out the id {HIGHEST}, and a new ZooKeeper server needs a higher one",
+            fix="write the inventory with `hosts`, and give that server a zookeeper_id that no other one has",
+        )
+    return ZooKeeperIds(servers=tuple(sorted(servers.items())), retired=tuple(sorted(used - servers.keys())))
+
+
+def _own_ids(cluster: Cluster, facts: Mapping[str, Facts], claims: list[Claim]) -> Iterator[Claim]:
+    """The `myid` of each server, unless the ensemble knows another machine by that id."""
+    for host in cluster.with_role(Role.ZOOKEEPER):
+        if host.name not in facts:
+            continue
+        zookeeper = facts[host.name].zookeeper
+        myid = zookeeper.directory(zookeeper.data_dir or cluster.zookeeper.data_dir).myid
+        holders = {address for number, address in claims if str(number) == myid}
+        if myid and (not holders or holders & _aliases(cluster, host, facts[host.name])):
+            yield int(myid), host.address
+
+
+def _aliases(cluster: Cluster, host: Host, facts: Facts) -> set[str]:
+    """A server that has moved is still known by its previous address. If a host is still there, this one is a clone."""
+    previous = identity.own_addresses(facts) - {other.address for other in cluster.hosts}
+    return {host.name, host.address, *previous}
+
+
+def _first_claims(cluster: Cluster, claims: list[Claim]) -> tuple[Claim, ...]:
+    """For each declared server, the first claim to an id that no other server has."""
+    unassigned = {host.address for host in cluster.with_role(Role.ZOOKEEPER)}
+    assigned: dict[int, str] = {}
+    for number, address in claims:
+        if address in unassigned and number not in assigned:
+            assigned[number] = address
+            unassigned.remove(address)
+    return tuple(assigned.items())

@@ -1,0 +1,166 @@
+"""The inventory that lists its hosts by role: what it means, and how it is edited."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import jsonschema
+import pytest
+import yaml
+
+from mesosctl.errors import RefusedError
+from mesosctl.inventory import edit
+from mesosctl.inventory.load import read_bytes
+from mesosctl.inventory.schema import json_schema
+from mesosctl.model import Role
+
+FILE = Path("inventory.yaml")
+FOUR_LINES = """\
+masters: [10.0.0.11, 10.0.0.12, 10.0.0.13]
+zookeepers: [10.0.0.11, 10.0.0.12, 10.0.0.13]
+slaves: [10.0.0.21, 10.0.0.22]
+proxy: http://proxy.example.com:8080/
+"""
+
+
+@pytest.fixture(autouse=True)
+def _folder(monkeypatch, tmp_path):
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+
+
+def cluster_of(text):
+    loaded = read_bytes(text.encode(), FILE)
+    assert loaded.cluster, loaded.errors
+    return loaded.cluster
+
+
+def roles(text):
+    return {host.name: " ".join(sorted(host.roles)) for host in cluster_of(text).hosts}
+
+
+def test_four_lines_are_a_secured_cluster_without_a_warning():
+    loaded = read_bytes(FOUR_LINES.encode(), FILE)
+    assert loaded.problems == ()
+    assert (loaded.cluster.secure, loaded.cluster.defaults) == (True, 1)
+    assert loaded.cluster.mesos.authentication.operators == "all"
+    assert str(loaded.cluster.proxy.http) == str(loaded.cluster.proxy.https) == "http://proxy.example.com:8080/"
+    jsonschema.validate(yaml.safe_load(FOUR_LINES), json_schema())
+
+
+def test_both_forms_become_the_same_cluster():
+    common = "name: c\ndefaults: 1\nsecure: false\n"
+    lists = cluster_of(common + "masters: m1=10.0.0.11\nagents: [a1=ops@10.0.0.21:2222]\n")
+    hosts = cluster_of(
+        common + "hosts:\n  m1: {address: 10.0.0.11, roles: [zookeeper, master, marathon], zookeeper_id: 1}\n"
+        "  a1: {address: 10.0.0.21, roles: [agent], ssh: {user: ops, sudo: true, port: 2222}}\n"
+    )
+    assert replace(lists, origins=hosts.origins) == hosts
+
+
+def test_the_order_of_the_lists_changes_nothing():
+    ordered = "name: c\nsecure: false\nmasters: [10.0.0.9, 10.0.0.10, m.example.com]\nagents: [10.0.0.1, 10.0.0.2]\n"
+    shuffled = "agents: 10.0.0.2,10.0.0.1\nmasters: m.example.com 10.0.0.10 10.0.0.9\nname: c\nsecure: false\n"
+    assert cluster_of(ordered) == cluster_of(shuffled)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("masters: m\n", {"m": "marathon master zookeeper"}),
+        ("masters: m\nzookeepers: z\nmarathons: []\n", {"m": "master", "z": "zookeeper"}),
+        (
+            "masters: m=10.0.0.1\nslaves: m\nmarathon: [10.0.0.2]\n",
+            {"m": "agent master zookeeper", "10.0.0.2": "marathon"},
+        ),
+        (
+            "masters: m\ningress: i.example\nmonitors: [i.example]\n",
+            {"m": "marathon master zookeeper", "i.example": "ingress monitoring"},
+        ),
+        (
+            "masters: 'fd00::'\nagents: |\n  fd00::2\n  a\n",
+            {"ip-fd00--0": "marathon master zookeeper", "a": "agent", "ip-fd00--2": "agent"},
+        ),
+    ],
+)
+def test_lists_give_the_roles(text, expected):
+    assert roles(text) == expected
+    jsonschema.validate(yaml.safe_load(text), json_schema())
+
+
+def edited(text, old, new=None, *, keep=False):
+    FILE.write_bytes(text.encode())
+    if new is None:
+        return edit.without_host(FILE, old).decode()
+    name, _, address = new.rpartition("=")
+    return edit.with_successor(FILE, old, name or address, address, keep=keep, zookeeper_id=0).decode()
+
+
+@pytest.mark.parametrize("end", ["\n", "\r\n"])
+@pytest.mark.parametrize(
+    ("before", "without", "replaced", "joined"),
+    [
+        (" [a, b]  # c", " [b]  # c", " [x, b]  # c", " [a, x, b]  # c"),
+        (" [b, 'a']", " [b]", " [b, x]", " [b, 'a', x]"),
+        (" [a]", " []", " [x]", " [a, x]"),
+        (" a  # c", " []  # c", " x  # c", " a, x  # c"),
+        (' "b,a,c"', ' "b,c"', ' "b,x,c"', ' "b,a, x,c"'),
+        ("\n# c\n- a  # d\n- b", "\n# c\n- b", "\n# c\n- x  # d\n- b", "\n# c\n- a  # d\n- x\n- b"),
+        ("  # c\n  - a", " []  # c", "  # c\n  - x", "  # c\n  - a\n  - x"),
+        (" [\n  b,  # c\n  a,\n]", " [\n  b,  # c\n]", " [\n  b,  # c\n  x,\n]", " [\n  b,  # c\n  a, x,\n]"),
+        (" [b,\n  a]", " [b,\n  ]", " [b,\n  x]", " [b,\n  a, x]"),
+        (" | # a\n  a\n  b", " | # a\n  b", " | # a\n  x\n  b", " | # a\n  a\n  x\n  b"),
+        (" [ops@a:2222, b]", " [b]", " [ops@x:2222, b]", " [ops@a:2222, ops@x:2222, b]"),
+    ],
+)
+def test_an_edited_list_keeps_its_form_and_comments(before, without, replaced, joined, end):
+    def inventory(agents):
+        return f"\ufeffmasters: [m]  # é\nslaves:{agents}\nselinux: disabled\n".replace("\n", end)
+
+    assert edited(inventory(before), "a") == inventory(without)
+    assert edited(inventory(before), "a", "x") == inventory(replaced)
+    assert edited(inventory(before), "a", "x", keep=True) == inventory(joined)
+
+
+def test_a_server_is_replaced_in_every_list():
+    text = "masters: &all [m1=10.0.0.1, m2, m3]\nzookeepers: *all\nmonitoring: [m1]\nagents: 10.0.0.1\n"
+    assert edited(text, "m1", "m4=10.0.0.4") == (
+        "masters: &all [m4=10.0.0.4, m2, m3]\nzookeepers: *all\nmonitoring: [m4=10.0.0.4]\nagents: m4=10.0.0.4\n"
+    )
+    assert roles(edited(text, "m1", "10.0.0.4"))["10.0.0.4"] == "agent marathon master monitoring zookeeper"
+    assert cluster_of(edited(text, "m1")).with_role(Role.MONITORING) == ()
+
+
+def test_the_last_master_cannot_be_removed():
+    with pytest.raises(RefusedError, match="would not form a cluster"):
+        edited("masters: m\nagents: a\n", "m")
+
+
+def test_secure_is_written_into_an_unnamed_inventory():
+    FILE.write_text("---\n# ours\nmasters: m\n")
+    assert edit.with_secure(FILE, "moving") == b"---\n# ours\nsecure: moving\nmasters: m\n"
+
+
+SETTINGS = """\
+host_settings:
+  fast:
+    hosts:
+      - a1  # the only one
+    zone: z1
+  10.0.0.21:  # its disk is small
+    work_dir: /srv/mesos
+"""
+
+
+@pytest.mark.parametrize(
+    "hosts",
+    [
+        "masters: m\nagents: a1=10.0.0.21\n",
+        "hosts:\n  m: {roles: [master]}\n  a1: {address: 10.0.0.21, roles: [agent]}\n",
+    ],
+)
+def test_host_settings_follow_a_host_that_is_removed_or_replaced(hosts):
+    assert edited(hosts + SETTINGS, "a1").endswith("host_settings:\n  fast:\n    hosts: []\n    zone: z1\n")
+    replaced = SETTINGS.replace("a1", "a2").replace("10.0.0.21", "10.0.0.22")
+    assert edited(hosts + SETTINGS, "a1", "a2=10.0.0.22").endswith(replaced)
+    agents = cluster_of(edited(hosts + SETTINGS, "a1", "a2=10.0.0.22", keep=True)).with_role(Role.AGENT)
+    assert [(agent.zone, agent.work_dir) for agent in agents] == [("z1", "/srv/mesos")] * 2
