@@ -8,7 +8,6 @@ from pathlib import Path
 from mesosctl.frozen import frozen
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
-from mesosctl.inventory.invisible import as_it_looks, invisible_characters
 from mesosctl.inventory.source import Source
 from mesosctl.inventory.spec import INVENTORY, elsewhere
 from mesosctl.inventory.spec_lists import with_canonical_keys
@@ -17,6 +16,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, Problem, Severity
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
+from mesosctl.text import as_it_looks, invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE = 10
@@ -76,12 +76,13 @@ def read_bytes(data: bytes, path: Path, *, require_secrets: bool = True, alone: 
     cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
     findings = list(reader.findings)
     if source.text and (invisible := list(invisible_characters(source.lines))[:MAX_INVISIBLE]):
+        places = [(nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible]
         retyped = read_bytes(as_it_looks(source.text).encode(), path, require_secrets=require_secrets, alone=alone)
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}
         if errors - {problem.message for problem in retyped.errors}:  # they are symptoms, and would mislead
-            findings = [UnplacedProblem(Severity.ERROR, *each) for each in invisible]
+            findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in places]
         else:  # the character may be meant, as in a password
-            findings += [UnplacedProblem(Severity.WARNING, *each) for each in invisible]
+            findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in places]
     problems = source.problems(findings)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
     return Loaded(None if failed else cluster, problems, tuple(reader.files))
