@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from itertools import chain
+from typing import Any
 
 import pytest
 from testinfra.host import Host
@@ -191,12 +192,19 @@ def test_agent_master(host: Host, cluster: Cluster) -> None:
 @check(Role.AGENT)
 def test_registered(node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent is registered and active with the leading master"""
+    as_registered(node, cluster, ask)
+
+
+def as_registered(node: Node, cluster: Cluster, ask: Ask) -> Any:
+    """What the leading master says about a host's agent. Fails unless it is active."""
     leading = [answer for answer in answering(ask, cluster, Role.MASTER, "/slaves").values() if answer.status == 200]
     assert leading, "no master leads"
     place = at_port(node, cluster.mesos.agent.port)
-    active = [each["active"] for each in leading[0].json["slaves"] if each["pid"].rpartition("@")[2] == place]
-    assert active, "the leading master does not know it"
-    assert any(active), "the leading master lists it as inactive"
+    known = [agent for agent in leading[0].json["slaves"] if agent["pid"].rpartition("@")[2] == place]
+    assert known, "the leading master does not know it"
+    active = [agent for agent in known if agent["active"]]
+    assert active, "the leading master lists it as inactive"
+    return active[0]
 
 
 def hosts_differ(cluster: Cluster) -> bool:
@@ -206,7 +214,7 @@ def hosts_differ(cluster: Cluster) -> bool:
 @check(Role.AGENT, when=hosts_differ)
 def test_zone_and_disks(host: Host, node: Node, cluster: Cluster, ask: Ask) -> None:
     """The agent has the declared zone, region and disks, and its MOUNT disks are mounted"""
-    state = ask(node, Role.AGENT, "/state").json
+    state = as_registered(node, cluster, ask)
     domain = state.get("domain", {}).get("fault_domain", {})
     for kind, name in (("zone", node.zone), ("region", node.region)):
         assert not name or domain.get(kind) == {"name": name}, f"it is not in the {kind} {name}"
