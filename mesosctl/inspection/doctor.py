@@ -28,6 +28,7 @@ from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
+from mesosctl.tasks.mesos.agent import NOT_MOUNTED
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
@@ -45,6 +46,7 @@ CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names"
 """Preflight checks whose errors keep a running cluster from its work, in this order."""
 PROBLEMS = {
     NO_SPACE: "full disk",
+    NOT_MOUNTED: "a disk is not mounted",
     PYTHON_REPLACED: "Python was replaced",
     NO_SESSION: "ZooKeeper opens no sessions",
     UNDELIVERED: "alerts do not arrive",
@@ -151,11 +153,11 @@ def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
 
 
 def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) -> Iterator[Cause]:
-    """Full disks, and services that keep exiting; not those that exit because of the disk or a port that is taken, or
-    on hosts whose trouble is explained."""
+    """Full and missing disks, and services that keep exiting; not those that exit because of a disk or a port that is
+    taken, or on hosts whose trouble is explained."""
     for host in status.hosts:
-        full = [problem for problem in host.problems if problem.cause == NO_SPACE]
-        for problem in full or ([] if host.host in explained else host.problems):
+        of_disks = [problem for problem in host.problems if problem.cause in (NO_SPACE, NOT_MOUNTED)]
+        for problem in of_disks or ([] if host.host in explained else host.problems):
             if host.host in port_taken and any(words in problem.message.lower() for words in PORT_TAKEN):
                 continue
             if problem.cause in (acme.CAUSE, set_aside.CAUSE):

@@ -86,6 +86,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _authentication(cluster, reader)
     _secrets(cluster, reader)
     _group_users(cluster, reader)
+    _separation_of_tasks(cluster, reader)
     _registry_logins(cluster, reader)
     ports.check(cluster, reader)
 
@@ -498,6 +499,16 @@ def _group_users(cluster: Cluster, reader: SettingsReader) -> None:
     if cluster.hardening.group_users and not 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER:
         expected = f"a hardening.task_user of at most {LONGEST_TASK_USER} characters"
         reader.complain(("hardening", "group_users"), "the accounts are named after task_user", expected=expected)
+
+
+def _separation_of_tasks(cluster: Cluster, reader: SettingsReader) -> None:
+    hardening = cluster.hardening
+    if hardening.no_new_privileges and not hardening.task_user:
+        message = "tasks run as root, which has all privileges"
+        reader.complain(("hardening", "no_new_privileges"), message, expected="a hardening.task_user")
+    for key in ("no_new_privileges", "private_directories", "private_images"):
+        if getattr(hardening, key) and cluster.distribution != "bundled":
+            reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
 
 
 def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:

@@ -67,6 +67,7 @@ _AGENT_LOGINS = Need(
     "every agent would need Marathon's only password",
 )
 _FREE_NETWORK = Need(_hosts_avoid_network_of_names, "a host has an address in names.network")
+_TASK_USER = Need(lambda cluster: bool(cluster.hardening.task_user), "that needs a hardening.task_user")
 _SHORT_TASK_USER = Need(
     lambda cluster: 0 < len(cluster.hardening.task_user or "") <= LONGEST_TASK_USER,
     f"that needs a hardening.task_user of at most {LONGEST_TASK_USER} characters",
@@ -82,11 +83,16 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("hardening.task_user", "mesos-task"),
         Default("hardening.group_users", True, (BUNDLED, _SHORT_TASK_USER)),
         Default("hardening.protect_monitoring", True),
+        Default("hardening.no_new_privileges", True, (BUNDLED, _TASK_USER)),
+        Default("hardening.private_directories", True, (BUNDLED,)),
+        Default("hardening.private_images", True, (BUNDLED,)),
         Default("firewall", FirewallMode.MANAGED),
         Default("volume_retention", "7days", (BUNDLED,)),
         Default("tasks.enforce_mem", True, (BUNDLED,)),
         Default("tasks.log_size", "10MB", (BUNDLED,)),
         Default("tasks.image_retention", "7days", (BUNDLED,)),
+        Default("tasks.process_limit", 4096, (BUNDLED,)),
+        Default("tasks.check_ports", True, (BUNDLED,)),
         Default("names.enabled", True, (BUNDLED, _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
         Default("marathon.secrets", True, (BUNDLED,)),
         Default("marathon.flags.mesos_role", "marathon"),

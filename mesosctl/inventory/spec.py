@@ -118,6 +118,13 @@ TASKS = Section(
         "Remove Docker images that an agent pulled, once unused for this long, unless an app needs them. 0secs: never.",
         example="7days",
     ),
+    Key(
+        "process_limit",
+        Integer(0, 4_194_304),
+        "The most processes and threads that a task may have. 0: no limit.",
+        example="4096",
+    ),
+    Key("check_ports", BOOLEAN, "Launch no task on a port where a program already listens.", example="true"),
 )
 
 NAMES = Section(
@@ -328,6 +335,19 @@ HARDENING = Section(
     ),
     Key("group_users", BOOLEAN, "Each top-level group of apps gets an account of its own, TASK_USER-GROUP."),
     Key("protect_monitoring", BOOLEAN, "Prometheus and the node exporters of a secured cluster need TLS and a login."),
+    Key(
+        "no_new_privileges",
+        BOOLEAN,
+        "Tasks of `task_user` and of the groups' accounts cannot use setuid programs, such as sudo, crontab and at.",
+        example="true",
+    ),
+    Key("private_directories", BOOLEAN, "Close volumes and the services' logs to other accounts.", example="true"),
+    Key(
+        "private_images",
+        BOOLEAN,
+        "An image that an app pulled with a login of its own must be pulled again by apps of other groups.",
+        example="true",
+    ),
 )
 
 TLS = Section(

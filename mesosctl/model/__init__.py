@@ -291,6 +291,8 @@ class TaskLimits:
     log_files: int = 5
     image_retention: str | None = None
     """A duration of Mesos."""
+    process_limit: int | None = None
+    check_ports: bool | None = None
 
 
 @frozen(kw_only=True)
@@ -477,6 +479,9 @@ class Hardening:
     """The account of commands and pods that name none; None: root."""
     group_users: bool = False
     protect_monitoring: bool = False
+    no_new_privileges: bool | None = None
+    private_directories: bool | None = None
+    private_images: bool | None = None
 
 
 @frozen(kw_only=True)

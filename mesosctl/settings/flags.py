@@ -26,6 +26,9 @@ OWNED_MASTER = {
 }
 OWNED_AGENT = {
     "attributes": "mesos.agent.attributes",
+    "check_task_ports": "tasks.check_ports",
+    "close_volumes": "hardening.private_directories",
+    "confined_users": "hardening.no_new_privileges",
     "containerizers": "mesos.agent.containerizers",
     "enforce_container_mem": "tasks.enforce_mem",
     "group_users": "hardening.group_users",
@@ -33,9 +36,11 @@ OWNED_AGENT = {
     "log_dir": "mesos.log_dir",
     "master": "the role master",
     "port": "mesos.agent.port",
+    "private_images": "hardening.private_images",
     "resources": "mesos.agent.resources",
     "task_log_files": "tasks.log_files",
     "task_log_size": "tasks.log_size",
+    "task_process_limit": "tasks.process_limit",
     "volume_retention": "the top-level key volume_retention",
     "work_dir": "mesos.agent.work_dir",
 }

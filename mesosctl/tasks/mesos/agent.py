@@ -8,7 +8,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import SetAside
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import set_aside
@@ -17,8 +17,10 @@ from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe
+from mesosctl.templates.filters import sh
 
 TITLE = "Agents"
+NOT_MOUNTED = "disk-not-mounted"
 
 
 @frozen()
@@ -28,6 +30,8 @@ class AgentState:
     registered: bool
     """With the leading master."""
     set_aside: tuple[SetAside, ...] = ()
+    unmounted: tuple[str, ...] = ()
+    """Its MOUNT disks at which no file system is mounted."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -59,16 +63,26 @@ def _ask(cluster: Cluster, host: Host) -> str:
     question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
     if cluster.distribution == "bundled":
         question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+    for disk in cluster.agent(host).disks:
+        if disk.type is DiskType.MOUNT:
+            question += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
     return question
 
 
 def _read(answer: PrintedValues) -> AgentState:
-    return AgentState(answer.first("registered") == "yes", set_aside.read(answer.first("agent_set_aside")))
+    return AgentState(
+        registered=answer.first("registered") == "yes",
+        set_aside=set_aside.read(answer.first("agent_set_aside")),
+        unmounted=tuple(answer.all("agent_unmounted")),
+    )
 
 
 def _problems(state: AgentState) -> Iterator[HostFailure]:
+    for path in state.unmounted:
+        message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
+        yield HostFailure(cause=NOT_MOUNTED, message=message, fix="mount it, and add it to /etc/fstab")
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
-    return set_aside.problems(state.set_aside, lambda item: fix)
+    yield from set_aside.problems(state.set_aside, lambda item: fix)
 
 
 def _registered(state: AgentState) -> bool:

@@ -13,7 +13,7 @@ from pathlib import PurePosixPath
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, DiskType, Host, Role, TaskLimits
+from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
 from mesosctl.model.distribution import Clusterd, MesosTarball
 from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
@@ -163,7 +163,8 @@ def _directories(cluster: Cluster, host: Host) -> Iterable[Directory]:
         earlier = directories[path].entries if path in directories else ()
         # Logs hold the audit lines of all logins. Tasks must be able to reach the other directories.
         holds_only_logs = not any(PurePosixPath(other).is_relative_to(path) for other in reached_by_tasks)
-        mode = "0750" if path == mesos.log_dir and holds_only_logs else "0755"
+        is_closed = cluster.hardening.private_directories and path == mesos.log_dir and holds_only_logs
+        mode = "0750" if is_closed else "0755"
         directories[path] = Directory(path=path, mode=mode, service=service, key=key, entries=(*earlier, *entries))
     return directories.values()
 
@@ -222,7 +223,8 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
     if cluster.distribution == "bundled" and cluster.volume_retention:
         flags["volume_retention"] = cluster.volume_retention
     if cluster.distribution == "bundled":
-        flags |= _task_limits(cluster.tasks) | task_user.agent_flags(cluster) | registry_logins.agent_flags(cluster)
+        flags |= _task_limits(cluster.tasks) | _hardening(cluster.hardening)
+        flags |= task_user.agent_flags(cluster) | registry_logins.agent_flags(cluster)
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
     if "jwt_secret_key" in security and cluster.distribution != "bundled":
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
@@ -238,6 +240,17 @@ def _task_limits(limits: TaskLimits) -> dict[str, str]:
         "task_log_size": limits.log_size or "",
         "task_log_files": str(limits.log_files) if limits.log_size else "",
         "image_retention": limits.image_retention or "",
+        "task_process_limit": str(limits.process_limit or ""),
+        "check_task_ports": "true" if limits.check_ports else "",
+    }
+
+
+def _hardening(hardening: Hardening) -> dict[str, str]:
+    """Likewise."""
+    return {
+        "confined_users": f"{hardening.task_user},nobody" if hardening.no_new_privileges else "",
+        "close_volumes": "true" if hardening.private_directories else "",
+        "private_images": "true" if hardening.private_images else "",
     }
 
 
