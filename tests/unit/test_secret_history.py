@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import io
 
 import msgspec
@@ -11,6 +12,7 @@ from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import UsageError
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretLaunch, SecretStore, SecretUsers, users_of
 from mesosctl.runtime.marathon.store import records
+from tests.unit.marathon_api import serving
 
 NAME = "shop/app.ini"
 
@@ -127,3 +129,13 @@ def test_what_an_editor_may_have_added_is_kept_and_named(given: bytes, stored: b
 def test_an_invisible_character_in_a_name_is_named() -> None:
     with pytest.raises(UsageError, match=r"U\+200B"):
         checked_name("shop/\u200bpassword")
+
+
+def test_at_the_limit_a_secret_can_be_changed_but_not_added() -> None:
+    async def statuses() -> list[int]:
+        async with serving("--limits", "total_secrets=1") as api:
+            api.context.marathon.secrets = SecretStore(api.context.writer.archive.secrets, lambda: [b"k" * 32])
+            return [(await api("PUT", f"/v2/secrets/{name}", {"value": value})).status for name, value in changes]
+
+    changes = [("first", "a"), ("second", "a"), ("first", "b")]
+    assert asyncio.run(statuses()) == [201, 422, 200]

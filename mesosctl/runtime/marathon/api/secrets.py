@@ -22,6 +22,8 @@ from mesosctl.marathon_model import (
     version_text,
 )
 from mesosctl.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
+from mesosctl.marathon_model.field_table import TOTAL_SECRETS
+from mesosctl.marathon_model.validation_limits import room_for_one_more
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon.api.context import Context, answer, caller, flag
@@ -95,7 +97,9 @@ class SecretRoutes:
 
     def _with_value(self, request: web.Request, name: str, value: bytes, uses: _Uses) -> SealedSecret:
         """What to store, if the secret may get this value. Raises UnavailableSecretError too."""
-        store = self._context.marathon.secrets
+        store, limits = self._context.marathon.secrets, self._context.flags.limits
+        if name not in store.sealed and (excess := room_for_one_more(TOTAL_SECRETS, len(store.sealed), limits)):
+            raise ValidationError(*excess)
         sealed = store.changed(name, value, uses.launches, self._context.marathon.now, caller(request))
         if name in store.sealed and (problem := store.problem(name)) and not flag(request, "force"):
             raise ApiError(409, f"Replacing it would lose a value that may be recoverable: {problem}")
