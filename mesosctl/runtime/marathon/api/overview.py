@@ -1,0 +1,107 @@
+"""`/v2/overview?id=`: how to reach an app or a pod, what it keeps, and all that is wrong with it.
+
+`/v2/overview/usage?id=` is what its instances use. It is apart because the agents measure for a second.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from aiohttp import hdrs, web
+
+from mesosctl.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute
+from mesosctl.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
+from mesosctl.marathon_model.ingress import pod_problems
+from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
+from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
+from mesosctl.runtime.marathon.api.names import NameRoutes
+from mesosctl.runtime.marathon.core.history import task_places
+from mesosctl.runtime.marathon.core.marathon import Marathon
+from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
+from mesosctl.runtime.marathon.real_use import measure
+
+
+class OverviewRoutes:
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._names = NameRoutes(context)
+
+    def routes(self) -> list[web.RouteDef]:
+        return [web.get("/v2/overview", self.show), web.get("/v2/overview/usage", self.usage)]
+
+    async def show(self, request: web.Request) -> web.Response:
+        marathon, spec = self._context.marathon, _requested_spec(self._context, request)
+        named = self._names.apps(spec.id)[spec.id] if marathon.has_names else NamedApp()
+        warnings = (
+            *_label_warnings(marathon, spec),
+            *marathon.serving.warnings(spec),
+            *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named.problems),
+            *_old_secrets(marathon, spec),
+        )
+        overview = AppOverview(
+            diagnosis=marathon.diagnosis(spec),
+            names=tuple(f"{name}.{DOMAIN}" for name in named.names),
+            vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named.vips),
+            volumes=tuple(_volumes(marathon, spec)),
+            warnings=tuple(dict.fromkeys(warnings)),
+        )
+        return answer(request, overview)
+
+    async def usage(self, request: web.Request) -> web.Response:
+        context, spec = self._context, _requested_spec(self._context, request)
+        if context.master is None or context.archive.framework_id is None:
+            raise ApiError(503, "Marathon is not connected to a master, through which it asks the agents")
+        places = [place for instance in context.marathon.instances(spec.id) for place in task_places(instance)]
+        login = request.headers.get(hdrs.AUTHORIZATION)
+        used = await measure(context.master, login, context.archive.framework_id, places)
+        return answer(request, {"instances": used})
+
+
+def _requested_spec(context: Context, request: web.Request) -> RunSpec:
+    """The app or pod of `?id=`. Raises ValidationError and ApiError."""
+    if not request.query.get("id"):
+        raise ValidationError(Violation("/id", "must be the id of an app or a pod"))
+    id = absolute(request.query["id"])
+    if id not in context.marathon.specs:
+        raise unknown_app(id)
+    return context.marathon.specs[id]
+
+
+def _label_warnings(marathon: Marathon, spec: RunSpec) -> list[AppWarning]:
+    """Without an ingress, the labels may be those of a load balancer that supports more of them."""
+    if not marathon.has_ingress:
+        return []
+    if isinstance(spec, Pod):
+        messages = pod_problems(spec)
+    else:
+        exposure = marathon.routes.apps[spec.id].exposure
+        refused = {route.index for route in exposure.refused}  # their URLs say why
+        messages = [
+            str(problem)
+            for problem in exposure.label_problems
+            if not (problem.ends_service and problem.port_index in refused)
+        ]
+    return [AppWarning(code=WarningCode.INGRESS_LABEL, message=message) for message in messages]
+
+
+def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    holders: Counter[str] = Counter()
+    for instance in marathon.instances(spec.id):
+        if instance.task and not marathon.is_leaving(instance):
+            holders.update(marathon.secrets.old_values(instance.app, instance.task.staged_at))
+    for name, count in sorted(holders.items()):
+        subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
+        message = f"{subject} with the old value of the secret {name}"
+        yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix="restart it to use the new value")
+
+
+def _volumes(marathon: Marathon, spec: RunSpec) -> Iterator[InstanceVolume]:
+    for instance in marathon.instances(spec.id):
+        if not (instance.reservation and instance.agent):
+            continue
+        sizes = {path: volume.size for path, volume in persistent_volumes(instance.app)}
+        for volume in instance.reservation.volumes:
+            size, host = sizes.get(volume.path, 0), instance.agent.host
+            yield InstanceVolume(id=volume.id, path=volume.path, size=size, host=host, in_use=instance.task is not None)
