@@ -391,4 +391,5 @@ async def test_every_route_has_the_same_diagnosis(api: Api) -> None:
     assert (await api("GET", "/v2/pods/shop::status")).json["diagnosis"]["status"] == pod["status"]
     assert (await api("GET", "/v2/diagnoses?status=failing")).json == {"diagnoses": [], "masterConnected": True}
     assert [each["id"] for each in (await api("GET", "/v2/diagnoses?id=shop")).json["diagnoses"]] == ["/shop"]
+    assert (await api("GET", "/v2/diagnoses?troubled=true")).json["diagnoses"] == []
     assert (await api("GET", "/v2/diagnoses?status=sad")).status == 422

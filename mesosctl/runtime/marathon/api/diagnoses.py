@@ -1,13 +1,16 @@
-"""`/v2/diagnoses`: the status of each app and pod, and its cause. `?status=failing&status=waiting` and `?id=`
-select."""
+"""`/v2/diagnoses`: the status of each app and pod, and its cause.
+
+`?status=failing&status=waiting` and `?id=` select. `?troubled=true` adds every status that has a cause, also those that
+the client does not know yet.
+"""
 
 from __future__ import annotations
 
 from aiohttp import web
 
 from mesosctl.marathon_model import ValidationError, Violation, absolute
-from mesosctl.marathon_model.answers.diagnosis import AppStatus, DiagnosesAnswer
-from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
+from mesosctl.runtime.marathon.api.context import Context, answer, flag
 
 
 class Diagnoses:
@@ -18,7 +21,10 @@ class Diagnoses:
         return [web.get("/v2/diagnoses", self.list)]
 
     async def list(self, request: web.Request) -> web.Response:
-        selected = set(request.query.getall("status", AppStatus))
+        selected = set(request.query.getall("status", ()))
+        if flag(request, "troubled"):
+            selected.update(TROUBLED)
+        selected = selected or set(AppStatus)
         if not selected <= set(AppStatus):
             raise ValidationError(Violation("/status", f"must be one of {', '.join(AppStatus)}"))
         marathon = self._context.marathon
