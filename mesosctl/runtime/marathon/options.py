@@ -115,6 +115,7 @@ def setup(flags: MarathonFlags) -> Setup:
         apache_mesos=flags.apache_mesos,
         reserves=role != "*" and flags.mesos_authentication_principal is not None,
         secrets=flags.secret_keys is not None,
+        limits=flags.limits,
     )
 
 
