@@ -31,6 +31,7 @@ from mesosctl.marathon_model import (
     versioned,
     with_instances,
 )
+from mesosctl.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
 from mesosctl.marathon_model.validation_limits import tree_excess
@@ -45,7 +46,7 @@ from mesosctl.runtime.marathon.core.deployments import (
     plan,
     reverted,
 )
-from mesosctl.runtime.marathon.core.diagnosis import Diagnoser, Diagnosis
+from mesosctl.runtime.marathon.core.diagnosis import Diagnoser
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
     LastFailureChanged,
@@ -63,7 +64,9 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
+from mesosctl.runtime.marathon.core.routes import RouteTable
 from mesosctl.runtime.marathon.core.secrets import SecretStore
+from mesosctl.runtime.marathon.core.serving import Serving
 from mesosctl.runtime.marathon.core.structs import (
     Condition,
     Deployment,
@@ -131,6 +134,8 @@ class Marathon:
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.crashes = Crashes(clock, self._instances, self.history)
+        self.routes = RouteTable(self)
+        self.serving = Serving(clock, self, self.routes)
         self._diagnoser = Diagnoser(
             clock, self._instances, self._launcher, self._health, self.crashes, self._definition, self._ready
         )
@@ -252,7 +257,8 @@ class Marathon:
 
     def diagnosis(self, app: RunSpec) -> Diagnosis:
         """The status of an app or a pod, and its cause."""
-        return self._diagnoser.of(app, turn=self._deployments.turn(app.id), connected=self._connected)
+        turn, urls = self._deployments.turn(app.id), self.serving.urls(app)
+        return self._diagnoser.of(app, turn=turn, connected=self._connected, urls=urls)
 
     def diagnoses(self) -> list[Diagnosis]:
         """Those of all apps and pods, sorted by id."""

@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-import msgspec
-
 from mesosctl.marathon_model import RunSpec, allows
+from mesosctl.marathon_model.answers.diagnosis import ConstraintMatch, Shortage
 from mesosctl.marathon_model.constraints import is_undecided
 from mesosctl.runtime.marathon.core.offer_matching import (
     PlacedAgents,
@@ -33,18 +32,6 @@ _EXCLUDED = (
 class DeclinedOffer(NamedTuple):
     offer: RemainingOffer
     reasons: tuple[Reason, ...]
-
-
-class ConstraintMatch(msgspec.Struct, frozen=True):
-    constraint: tuple[str, ...]
-    agents: int
-    """How many of the agents that made an offer meet it."""
-
-
-class Shortage(msgspec.Struct, frozen=True, rename="camel"):
-    resource: str
-    needed: float
-    largest_offer: float
 
 
 class Obstacle(NamedTuple):
