@@ -109,6 +109,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "POST /v2/verdict": DEPLOY,
     "GET /v2/diagnoses": READ,
     "GET /v2/history": READ,
+    "GET /v2/set-aside": READ,
     "GET /v2/ingress": READ | {"ingress"},
     "GET /v2/names": READ | {"names"},
     "GET /v2/logs": READ,  # the master decides, with the same login

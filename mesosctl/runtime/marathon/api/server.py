@@ -33,10 +33,33 @@ from mesosctl.runtime.marathon.api.queue import Queue
 from mesosctl.runtime.marathon.api.redaction import redact_answers
 from mesosctl.runtime.marathon.api.rights import authorize
 from mesosctl.runtime.marathon.api.secrets import SecretRoutes
+from mesosctl.runtime.marathon.api.set_aside import SetAsideRoutes
 from mesosctl.runtime.marathon.api.subscriptions import Subscriptions
 from mesosctl.runtime.marathon.api.system import System
 from mesosctl.runtime.marathon.api.tasks import Tasks
 from mesosctl.runtime.marathon.api.verdict import VerdictRoutes
+
+_PARTS = (
+    Apps,
+    Pods,
+    Groups,
+    Jobs,
+    VerdictRoutes,
+    Tasks,
+    DeploymentRoutes,
+    Queue,
+    Diagnoses,
+    HistoryRoutes,
+    SecretRoutes,
+    Logs,
+    IngressRoutes,
+    NameRoutes,
+    System,
+    SetAsideRoutes,
+    Logging,
+    Events,
+    Subscriptions,
+)
 
 
 def application(context: Context, proxy: Proxy) -> web.Application:
@@ -53,8 +76,7 @@ def application(context: Context, proxy: Proxy) -> web.Application:
     middlewares = [*outer, _limit(flags), authentication(flags), *inner]
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
     app.on_response_prepare.extend([uncached, origins.announce, warn_of_unknown_fields])
-    workloads = (Apps, Pods, Groups, Tasks, DeploymentRoutes, Queue, Diagnoses, HistoryRoutes, SecretRoutes, Logs)
-    for part in (*workloads, IngressRoutes, NameRoutes, Jobs, VerdictRoutes, System, Logging, Events, Subscriptions):
+    for part in _PARTS:
         app.router.add_routes(part(context).routes())
     app.router.add_routes([*page.routes(), routing_table_route()])
     app.router.register_resource(TolerantPaths(app.router))
