@@ -109,7 +109,7 @@ class NameRoutes:
         marathon, login, after = self._context.marathon, limited_login(request), request.query.get("after")
         if after is None or (login and login.kind != "names"):
             only = absolute(request.query["id"]) if "id" in request.query else None
-            return answer(request, {"apps": self._apps(only), "attached": marathon.has_names})
+            return answer(request, {"apps": self.apps(only), "attached": marathon.has_names})
         marathon.note_names()
         if self._watching is None or self._watching.done():
             self._refresh()
@@ -146,11 +146,11 @@ class NameRoutes:
             master=(url.host, url.port) if url and url.host and url.port else None,
             marathon=(host.strip("[]"), int(port)) if int(port) else None,
         )
-        if self._table.update(self._apps(), head):
+        if self._table.update(self.apps(), head):
             self._changed.set()
             self._changed = asyncio.Event()
 
-    def _apps(self, only: str | None = None) -> dict[str, NamedApp]:
+    def apps(self, only: str | None = None) -> dict[str, NamedApp]:
         marathon = self._context.marathon
         if self._lost[0] is not marathon.root:
             self._lost = (marathon.root, lost_names(marathon.specs.values()))

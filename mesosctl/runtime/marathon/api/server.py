@@ -27,6 +27,7 @@ from mesosctl.runtime.marathon.api.jobs import Jobs
 from mesosctl.runtime.marathon.api.logging import Logging
 from mesosctl.runtime.marathon.api.logs import Logs
 from mesosctl.runtime.marathon.api.names import NameRoutes
+from mesosctl.runtime.marathon.api.overview import OverviewRoutes
 from mesosctl.runtime.marathon.api.pods import Pods
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.queue import Queue
@@ -54,6 +55,7 @@ _PARTS = (
     Logs,
     IngressRoutes,
     NameRoutes,
+    OverviewRoutes,
     System,
     SetAsideRoutes,
     Logging,

@@ -14,6 +14,7 @@ import msgspec
 from aiohttp import hdrs, web
 
 from mesosctl.marathon_model import ValidationError, Violation
+from mesosctl.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.marathon_model.app_parser import AppForm
 from mesosctl.marathon_model.group import walk
 from mesosctl.runtime.http.logins import login_of
@@ -24,7 +25,6 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_views import add_metrics
 from mesosctl.runtime.marathon.api.statistics import counts
 from mesosctl.runtime.marathon.api.views import tasks_of
-from mesosctl.runtime.marathon.core.diagnosis import AppStatus
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
 from mesosctl.runtime.stored_data import UnknownFormatError
@@ -73,7 +73,7 @@ class System:
                 found.add(name, value, kind, f"{name} in /metrics")
         for each in self._context.core.diagnoses() if self._context.core else ():
             if each.cause:
-                labels = {"id": each.id, "kind": each.kind, "status": each.status.value, "cause": each.cause}
+                labels = {"id": each.id, "kind": each.kind, "status": each.status, "cause": each.cause}
                 found.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", labels)
             alert_metrics.add(found, alert_metrics.of_app(each), id=each.id, kind=each.kind)
         if core := self._context.core:
