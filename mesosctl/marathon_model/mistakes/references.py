@@ -18,6 +18,7 @@ _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
 _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_][A-Z0-9_]*)\)")
 """A variable as Compose and Kubernetes substitute it."""
 _OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
+_ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
 _MOST_CANDIDATES = 200
 """Ids that a dependency is compared with."""
 
@@ -62,7 +63,7 @@ def _volumes(app: App) -> Iterator[Notice]:
 
 def _unknown_volume(app: App, volume: AppVolume, field: str, near: str | None) -> Notice:
     nothing = f"is {volume.hostPath}, which names no persistent volume and no fetched file"
-    if near is None and any(item.extract for item in app.fetch):
+    if near is None and any(item.extract and _ARCHIVE.search(item.destPath or item.uri) for item in app.fetch):
         return Notice(Code.NO_EFFECT, field, f"{nothing}; it is empty unless a fetched archive contains it")
     if volume.mode == "RO":
         fix = did_you_mean(near, "files on your machine are not sent; use a secret as a file, or fetch")

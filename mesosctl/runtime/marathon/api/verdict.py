@@ -53,4 +53,5 @@ class VerdictRoutes:
 
     def _services(self) -> ClusterServices:
         marathon = self._context.marathon
-        return ClusterServices(IngressFacts() if marathon.has_ingress else None, marathon.has_names)
+        unreported = IngressFacts() if marathon.has_ingress else None
+        return ClusterServices(marathon.serving.facts() or unreported, marathon.has_names)
