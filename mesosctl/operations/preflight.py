@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.facts import Facts
+from mesosctl.inspection import proxy_trial
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, safety
 from mesosctl.operations import removals
 from mesosctl.operations.context import Context
@@ -15,8 +16,8 @@ from mesosctl.tasks.identity import servers
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.text import host_list, plural
 
-LEFT_TO_THE_PLAN = (safety.ID, "proxy-override")
-"""The plan of `bootstrap` reports these itself."""
+LEFT_TO_THE_RUN = (safety.ID, "lock", "proxy-override")
+"""`bootstrap` looks after these itself. The lock that the check would find is its own."""
 INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 """Their warnings announce what `bootstrap` is about to do, and its plan lists that."""
 
@@ -51,10 +52,11 @@ def new_hosts_are_fit(context: Context) -> None:
     new_hosts = _new_hosts(context)
     if not new_hosts:
         return
+    _try_proxy_login(context)
     results = [
         result
         for result in check_hosts(context).results
-        if result.host in (*new_hosts, "") and result.check not in LEFT_TO_THE_PLAN
+        if result.host in (*new_hosts, "") and result.check not in LEFT_TO_THE_RUN
     ]
     for hosts, warning in _grouped(results, CheckSeverity.WARNING):
         if warning.check not in INSTALLED_BY_BOOTSTRAP:
@@ -67,6 +69,19 @@ def new_hosts_are_fit(context: Context) -> None:
     refuse(errors, _accepted_checks(context.accepted))
     verdict = "failed, and were accepted" if errors else "passed"
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
+
+
+def _try_proxy_login(context: Context) -> None:
+    """From one host, before all of them try their package sources: that many wrong passwords would lock the account."""
+    reached = [host for host in context.limit.hosts if host.name in context.facts]
+    if not (reached and context.cluster.proxy.configured):
+        return
+    with context.on(reached[0]).run() as run:
+        trials = proxy_trial.gather(run)
+    for name, of_host in trials.items():
+        if trial := proxy_trial.refused(of_host):
+            refusal = Refusal(id="proxy", where=name, what=trial.message, fix=trial.fix, may_be_accepted=True)
+            refuse([refusal], context.accepted)
 
 
 def _new_hosts(context: Context) -> list[str]:
