@@ -30,6 +30,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     preflight: bool = False
     """Whether new hosts must pass the preflight checks."""
     may_shrink = True
+    shows_left_out = True
 
     def preconditions(self) -> Sequence[Precondition]:
         if not self.preflight:
