@@ -17,8 +17,9 @@ from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
+from mesosctl.inventory import naming
 from mesosctl.mask import Mask
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Host, Role, learned, origins
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import key_files as keys
@@ -28,6 +29,7 @@ from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
+from mesosctl.tasks import settle
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.marathon.secret_keys import are_used as uses_secret_keys
 from mesosctl.tasks.proxy import tools as proxy
@@ -104,17 +106,19 @@ class HostComponents:
         self._read = read
         self._cluster = read()
         self._run_id = run_id or f"ansible-{secrets.token_hex(3)}"
-        try:
-            self._host = self._cluster.host(host)
-        except KeyError:
+        self._host_name = host
+        if not self._cluster.has_host(host):
             raise MesosctlError(
                 f"the inventory has no host {host}",
                 where=str(self._cluster.path),
                 fix="use the same host names, or set mesosctl_host.name for each",
-            ) from None
+            )
         self._execute, self._put = execute, put
-        self._lock = lock.host_lock(self._cluster, self._run_id, "ansible", LOCK_SECONDS)
         self._notes: list[str] = []
+
+    @property
+    def _host(self) -> Host:
+        return self._cluster.host(self._host_name)
 
     def apply(
         self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: Part = EVERYTHING
@@ -143,6 +147,9 @@ class HostComponents:
             lock.refuse_if_locked(self._cluster)  # its locks on the hosts would be taken over
         facts = self._facts(names)
         refusals.refuse(identity.refusals(self._cluster, {self._host.name: facts}, self._accepted))
+        if write:
+            self._claim_name()
+        self._settle(facts, write=write)
         cluster = self._with_next_tls_phase(self._prepared(names, facts, write=write), names, facts)
         cluster = agent_logins.as_found(cluster, self._host, facts)
         refuse(cluster, {self._host.name: facts})
@@ -157,7 +164,7 @@ class HostComponents:
             Mode(write=write, diff=diff),
             mask=Mask(cluster),
             step_timeout=step_timeout,
-            lock=self._lock if write else None,
+            lock=lock.host_lock(cluster, self._run_id, "ansible", LOCK_SECONDS) if write else None,
             unlock=True,
         )
         reader = program.run(self._execute)
@@ -165,6 +172,22 @@ class HostComponents:
             agent_logins.note_master(cluster, self._host, facts)
         notes = (*self._notes, *(proxy.warnings(cluster) if "proxy" in names else ()), *reader.notes)
         return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
+
+    def _claim_name(self) -> None:
+        was_unnamed = self._cluster.origins.is_unnamed
+        if note := naming.claim(self._cluster):
+            self._notes.append(note)
+        if was_unnamed:
+            self._cluster = self._read()  # another host's process may have been the one to name it
+
+    def _settle(self, facts: Facts, *, write: bool) -> None:
+        """A role sees only one host, so what the others have told comes from the control machine's copy."""
+        with _alone(self._cluster):
+            cluster = learned.applied(self._cluster, learned.read(ClusterState(self._cluster.state_dir)))
+            self._cluster = settle.settled(cluster, {self._host.name: facts})
+            if write:
+                settle.remember(self._cluster)
+        self._notes += origins.notes(self._cluster.origins.left_out)
 
     def _facts(self, names: Sequence[str]) -> Facts:
         """The host's facts, with the packages that an installation would remove."""

@@ -19,6 +19,7 @@ from typing import Any
 import yaml
 
 from mesosctl.errors import InventoryError
+from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.settings import nodes
@@ -33,6 +34,7 @@ HOST = "mesosctl_host"
 NAME = "mesos"
 """The name of a cluster that has none."""
 _GROUPED = tuple(component for component in COMPONENTS if component.role in GIVEN_ROLES)
+_HOST_KEYS = ("hosts", *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)))
 
 Variables = Mapping[str, Any]
 Places = list[tuple[nodes.Mark, KeyPath]]
@@ -103,10 +105,11 @@ def _document(
     """The document that an inventory file would contain."""
     if not isinstance(settings, Mapping):
         raise InventoryError("this is not a mapping", where=SETTINGS, fix=f"{SETTINGS}: {{proxy: …, zookeeper: …}}")
-    if "hosts" in settings:
-        raise InventoryError(
-            "the hosts come from Ansible's groups", where=f"{SETTINGS}.hosts", fix=f"remove it; {_groups()}"
-        )
+    for key in _HOST_KEYS:
+        if key in settings:
+            raise InventoryError(
+                "the hosts come from Ansible's groups", where=f"{SETTINGS}.{key}", fix=f"remove it; {_groups()}"
+            )
     roles: dict[str, list[str]] = {}
     for component in _GROUPED:
         for name in groups.get(component.group, ()):

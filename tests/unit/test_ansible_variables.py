@@ -48,6 +48,7 @@ def test_a_host_outside_the_groups_has_no_role() -> None:
         ({"proxy": {"htp": "x"}}, {}, "mesosctl_cluster.proxy.htp: unknown key"),
         ({"zookeeper": {"heap": -1}}, {}, "mesosctl_cluster.zookeeper.heap: -1 is out of range"),
         ({"hosts": {}}, {}, "mesosctl_cluster.hosts: the hosts come from Ansible's groups"),
+        ({"slaves": ["x"]}, {}, "mesosctl_cluster.slaves: the hosts come from Ansible's groups"),
         ("text", {}, "mesosctl_cluster: this is not a mapping"),
         ({}, {"alpha": {"ansible_port": 99999}}, "ansible_port of alpha: "),
         ({}, {"alpha": {"mesosctl_host": {"zookeeper_id": "x"}}}, "mesosctl_host.zookeeper_id of alpha: "),
@@ -77,3 +78,11 @@ def test_the_same_cluster_as_an_inventory(tmp_path: Path, monkeypatch: pytest.Mo
     assert cluster.hosts == expected.hosts
     assert cluster.proxy.password
     assert cluster.proxy.password.value == "s3cret"
+
+
+def test_the_edition_of_the_defaults_applies_and_is_exported(tmp_path: Path) -> None:
+    assert read({}).cluster.vault is None
+    (tmp_path / "mesosctl.yaml").write_text(as_inventory({"defaults": 1}, GROUPS, HOSTS, tmp_path))
+    for cluster in (read({"defaults": 1}).cluster, load_inventory(tmp_path / "mesosctl.yaml")):
+        assert cluster.vault
+        assert cluster.volume_retention
