@@ -21,7 +21,7 @@ Vagrant.configure("2") do |config|
 
   machines.each do |host|
     config.vm.define host.name do |machine|
-      machine.vm.hostname = host.name
+      machine.vm.hostname = host.hostname
       machine.ssh.username = host.user
 
       machine.vm.provider "libvirt" do |libvirt, override|

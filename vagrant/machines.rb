@@ -4,15 +4,48 @@ require "date"
 require "yaml"
 
 module Machines
-  Machine = Struct.new(:name, :address, :user)
+  Machine = Struct.new(:name, :address, :user) do
+    # A host that is named after its IP address needs another name for itself: its first label alone would be a number.
+    def hostname
+      name.match?(/\A[0-9.]+\z/) ? "ip-#{name.tr(".", "-")}" : name
+    end
+  end
+
+  LISTS = %w[masters zookeepers agents slaves marathons marathon ingresses ingress monitors monitoring].freeze
+  ENTRY = /\A(?:(?<name>[^=]+)=)?(?:(?<user>.+)@)?(?<address>[^:@]+)(?::\d+)?\z/
 
   # Reads what mesosctl reads: anchors and merge keys, values that YAML takes for dates, and no key `ssh` at all.
   def self.read(file)
     text = File.read(file, encoding: "bom|utf-8")
     inventory = YAML.safe_load(text, permitted_classes: [Date, Time, Symbol], aliases: true)
-    inventory["hosts"].map do |name, host|
-      user = host.dig("ssh", "user") || inventory.dig("ssh", "user") || "vagrant"
-      Machine.new(name.to_s, (host["address"] || name).to_s, user)
+    machines = inventory["hosts"] ? of_hosts(inventory["hosts"]) : of_lists(inventory)
+    machines.each do |machine|
+      machine.name ||= machine.address
+      machine.user ||= inventory.dig("ssh", "user") || "vagrant"
     end
+  end
+
+  def self.of_hosts(hosts)
+    hosts.map { |name, host| Machine.new(name.to_s, (host["address"] || name).to_s, host.dig("ssh", "user")) }
+  end
+
+  # Entries with the same address are one machine, and an entry may be the name that another one gives.
+  def self.of_lists(inventory)
+    entries = LISTS.flat_map { |key| words(inventory[key]) }.map { |word| entry(word) }
+    addresses = entries.select(&:name).to_h { |entry| [entry.name, entry.address] }
+    entries.group_by { |entry| addresses.fetch(entry.address, entry.address) }.map do |address, alike|
+      Machine.new(alike.filter_map(&:name).first, address, alike.filter_map(&:user).first)
+    end
+  end
+
+  # Keys such as `marathon` hold either hosts or settings.
+  def self.words(value)
+    return [] unless value.is_a?(Array) || value.is_a?(String)
+    Array(value).flat_map { |item| item.to_s.split(/[,\s]+/) }.reject(&:empty?)
+  end
+
+  def self.entry(word)
+    parts = ENTRY.match(word) or abort "#{word} cannot be a machine of Vagrant: write [NAME=][USER@]IPV4-ADDRESS"
+    Machine.new(parts[:name], parts[:address], parts[:user])
   end
 end

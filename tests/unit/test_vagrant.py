@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.distribution.debian import Release
+from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
 
@@ -54,20 +55,37 @@ def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_pa
     assert key() == Path.home() / ".vagrant.d/insecure_private_key"
 
 
-def test_the_vagrantfile_reads_what_mesosctl_reads(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    "text",
+    [
+        "name: 2026-01-01\nhosts:\n  a: &a {address: 192.0.2.1, roles: [master, zookeeper, agent]}\n"
+        "  b: {<<: *a, address: 192.0.2.2, roles: [agent]}\n",
+        "masters: [192.0.2.1]\nzookeepers: [192.0.2.1]\nslaves: [192.0.2.2, 192.0.2.3]\nmarathon: {port: 8081}\n",
+        "masters: 192.0.2.1\nagents: b=ops@192.0.2.2, 192.0.2.3:22\ningress: [b, 192.0.2.4]\nmonitors: m=192.0.2.1\n",
+        (ROOT / "inventory.vagrant.yaml").read_text().partition("ssh:")[0],
+    ],
+)
+def test_the_vagrantfile_reads_what_mesosctl_reads(text: str, tmp_path: Path) -> None:
     ruby = shutil.which("ruby")
     if not ruby:
         pytest.skip("needs ruby")
     inventory = tmp_path / "inventory.yaml"
-    inventory.write_text(
-        "name: 2026-01-01\nhosts:\n  a: &a {address: 192.0.2.1, roles: [agent]}\n  b: {<<: *a, address: 192.0.2.2}\n"
-    )
-    show = "require ARGV[0]; Machines.read(ARGV[1]).each { |each| puts each.to_a.join(' ') }"
+    inventory.write_text(text)
+    show = "require ARGV[0]; Machines.read(ARGV[1]).each { |machine| puts machine.to_a.join(' ') }"
     command = [ruby, "-e", show, str(ROOT / "vagrant/machines.rb"), str(inventory)]
-    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines() == [
-        "a 192.0.2.1 vagrant",
-        "b 192.0.2.2 vagrant",
-    ]
+    machines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+    hosts = load_inventory(inventory).hosts
+    assert sorted(machines) == sorted(
+        f"{host.name} {host.address} {host.ssh.user.replace('root', 'vagrant')}" for host in hosts
+    )
+
+
+def test_the_vagrantfile_knows_every_list() -> None:
+    known = re.findall(r"LISTS = %w\[(.*)\]", (ROOT / "vagrant/machines.rb").read_text())[0].split()
+    assert set(known) == {
+        *spec_lists.ALSO_SECTIONS,
+        *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)),
+    }
 
 
 def box(provider: str, release: str, choice: str = "") -> list[str]:
