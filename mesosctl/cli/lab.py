@@ -21,7 +21,19 @@ from mesosctl.text import plural
 name_option = click.option("--name", default="lab", show_default=True, metavar="X", help="Name of the lab.")
 
 
-@click.group()
+class _LabGroup(click.Group):
+    """Its help begins with the two commands that everybody needs."""
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        basic = ("up", "down")
+        others = [name for name in self.list_commands(ctx) if name not in basic]
+        width = max(map(len, self.commands))
+        for title, names in (("Commands", basic), ("To look around and rehearse failures", others)):
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), self.commands[name].get_short_help_str(80)) for name in names])
+
+
+@click.group(cls=_LabGroup)
 def lab() -> None:
     """Create and remove throw-away hosts on this machine.
 
