@@ -9,18 +9,21 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint bench bench-runtime chaos clean
 
-demo: system $(VENV)/.dev  ## Five local hosts, bootstrapped to a running cluster with the guide's nginx app on it
-	$(BIN)/mesosctl lab up --name $(LAB) --hosts 5 --inventory $(LAB).yaml
-	$(BIN)/mesosctl validate $(LAB).yaml
+# The hosts are new and on this machine, so nobody has to compare their keys.
+demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind a proxy, with the guide's nginx app
+	$(BIN)/python -m tests.demo up $(LAB)
+	@cat $(LAB).yaml
+	$(BIN)/mesosctl hosts trust $(LAB).yaml --yes
 	$(BIN)/mesosctl bootstrap $(LAB).yaml --yes
 	$(BIN)/mesosctl start-cluster $(LAB).yaml
 	$(BIN)/mesosctl lab load --name $(LAB) nginx
-	$(BIN)/python -m tests.demo $(LAB).yaml
-	@echo "Look around with: $(BIN)/mesosctl lab ssh --name $(LAB) h1. Remove the hosts with: make demo-down"
+	$(BIN)/mesosctl app apply -i $(LAB).yaml examples/nginx.json
+	$(BIN)/mesosctl verify $(LAB).yaml
+	@$(BIN)/python -m tests.demo show $(LAB)
+	@echo "Look around with: $(BIN)/mesosctl status $(LAB).yaml. Remove the hosts with: make demo-down"
 
 demo-down: $(VENV)/.dev
-	$(BIN)/mesosctl lab down --name $(LAB)
-	rm -f $(LAB).yaml
+	$(BIN)/python -m tests.demo down $(LAB)
 
 unit: $(VENV)/.dev  ## What needs neither root nor hosts
 	$(PYTEST) -n auto --exitfirst -m 'not slow' tests/unit

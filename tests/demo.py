@@ -1,41 +1,93 @@
-"""The end of `make demo`: run the guide's nginx app on the lab, verify, see it answer, and say where to look.
+"""The parts of `make demo` that no command of mesosctl does.
 
-python -m tests.demo INVENTORY
+python -m tests.demo up LAB      # five hosts behind a proxy, and LAB.yaml
+python -m tests.demo show LAB    # sees nginx answer, and says where to look
+python -m tests.demo down LAB
 """
 
 from __future__ import annotations
 
 import json
+import re
+import shutil
 import subprocess
 import sys
 import time
 import urllib.error
 import urllib.request
+from collections.abc import Sequence
 from pathlib import Path
 
-from mesosctl.inventory.load import load_inventory
+from mesosctl import lab
+from mesosctl.errors import MesosctlError
+from mesosctl.inventory.load import read
+from mesosctl.lab.state import lab_state
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import OPERATOR
+from mesosctl.private_files import write_private
+from tests import lab_proxy
 
-APP = Path(__file__).parents[1] / "examples" / "nginx.json"
+ROOT = Path(__file__).parents[1]
+APP = ROOT / "examples" / "nginx.json"
 PATIENCE = 60.0
 """Seconds until nginx must answer."""
 
 
-def main(inventory: str) -> int:
-    mesosctl(inventory, "app", "run", str(APP))
-    mesosctl(inventory, "verify")
-    status = json.loads(mesosctl(inventory, "status", "--output", "json", told=False))
-    marathon = status["marathon"]["address"]
-    addresses = {host.name: host.address for host in load_inventory(Path(inventory)).hosts}
-    task = json.loads(get(f"{marathon}/v2/apps/nginx/tasks"))["tasks"][0]
-    nginx = f"http://{addresses.get(task['host'], task['host'])}:{task['ports'][0]}"
+def readme_inventory(addresses: Sequence[str], proxy: str) -> str:
+    """The README's four lines with other addresses, those of the three servers first, and another value of `proxy`."""
+    text: str = re.findall(r"^```yaml\n(.*?)^```", (ROOT / "README.md").read_text(), re.MULTILINE | re.DOTALL)[0]
+    example = re.compile(r"\b10\.0\.0\.\d+")
+    real = dict(zip(dict.fromkeys(example.findall(text)), addresses, strict=True))
+    return example.sub(lambda match: real[match[0]], text).replace("http://proxy.example.com:8080/", proxy)
+
+
+def up(name: str) -> None:
+    """Can be repeated: the hosts and the cluster stay, and get a new proxy."""
+    hosts = lab.up(name, 5, progress=lambda text: print(f"lab: {text}", file=sys.stderr))
+    lab_proxy.cut_off(hosts)
+    lab_proxy.stop(_proxy_folder(name))
+    proxy = lab_proxy.start(hosts.hosts[0].address, _proxy_folder(name))
+    inventory = Path(f"{name}.yaml")
+    cluster = read(inventory).cluster
+    password = proxy.folder / "password"
+    write_private(password, proxy.password)
+    login = f"{{http: &url '{proxy.address}', https: *url, username: {lab_proxy.USER}, password: 'file:{password}'}}"
+    text = readme_inventory([host.address for host in hosts.hosts], login) + f"ssh: {{key: '{hosts.key}'}}\n"
+    inventory.write_text(f"name: {cluster.name}\n{text}" if cluster else text)
+
+
+def show(name: str) -> None:
+    inventory = f"{name}.yaml"
+    cluster = read(Path(inventory)).cluster
+    assert cluster, "the demo is not up"
+    status = json.loads(_output_of("status", inventory, "--output", "json"))
+    task = json.loads(_output_of("api", "-i", inventory, "/v2/apps/nginx/tasks"))["tasks"][0]
+    nginx = f"http://{task['host']}:{task['ports'][0]}"
     title = get(nginx).partition("<title>")[2].partition("</title>")[0]
-    print(f"\nThe master:  {status['masters']['address']}\nMarathon:    {marathon}\nnginx:       {nginx}  ({title})")
-    return 0
+    print(f"\nnginx:       {nginx}  ({title})")
+    print(f"The master:  {status['masters']['address']}\nMarathon:    {status['marathon']['address']}")
+    print(f"Log in as {OPERATOR}, with the password in {ClusterState(cluster.state_dir).password}")
 
 
-def mesosctl(inventory: str, *arguments: str, told: bool = True) -> str:
-    command = [sys.executable, "-m", "mesosctl", *arguments, "--inventory", inventory]
-    return subprocess.run(command, stdout=None if told else subprocess.PIPE, text=True, check=True).stdout
+def down(name: str) -> None:
+    """The cluster's state goes too: the next demo has the same addresses, but other host keys."""
+    inventory = Path(f"{name}.yaml")
+    cluster = read(inventory, require_secrets=False).cluster
+    # Whoever has pointed the file at other hosts still needs its passwords.
+    is_of_the_lab = cluster is not None and all(host.ssh.key == lab_state(name).key for host in cluster.hosts)
+    lab_proxy.stop(_proxy_folder(name))
+    print(f"removed the lab {name}" if lab.down(name) else f"there is no lab {name}")
+    if cluster and is_of_the_lab:
+        shutil.rmtree(cluster.state_dir, ignore_errors=True)
+        inventory.unlink()
+
+
+def _proxy_folder(name: str) -> Path:
+    return lab_state(name).directory / "proxy"
+
+
+def _output_of(*arguments: str) -> str:
+    return subprocess.check_output([sys.executable, "-m", "mesosctl", *arguments], text=True)
 
 
 def get(url: str) -> str:
@@ -53,4 +105,7 @@ def get(url: str) -> str:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1]))
+    try:
+        {"up": up, "show": show, "down": down}[sys.argv[1]](sys.argv[2])
+    except MesosctlError as error:
+        sys.exit(str(error))

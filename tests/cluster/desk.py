@@ -31,7 +31,7 @@ class Desk:
         for placeholder, value in self.placeholders.items():
             command = command.replace(placeholder, value)
         terminal, keyboard = pty.openpty()
-        os.write(terminal, b"y\n")
+        os.write(terminal, b"y\ny\n")  # a first `bootstrap` asks twice
         start = time.monotonic()
         try:
             done = subprocess.run(

@@ -31,6 +31,13 @@ IMAGE = "mesosctl-lab-rhel"
 RECIPE = Path(__file__).parent / "rhel_image"
 RPMS = "/srv/rpms"
 """Where the image has repositories and keys that a site can serve."""
+REPOSITORY = """\
+[baseos]
+name=Rocky Linux 9 - BaseOS
+baseurl=http://{server}/rocky/
+gpgcheck=1
+gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
+"""
 
 
 @contextmanager
@@ -52,6 +59,14 @@ def serve(lab: Lab, site: Site, key: str = "docker") -> None:
         stable.parent.mkdir(parents=True)
         stable.symlink_to(site.folder / "rpms/docker")
     (site.folder / "docker/linux/centos/gpg").write_bytes((site.folder / "rpms/keys" / key).read_bytes())
+
+
+def use_repository(lab: Lab, host: str, server: str) -> None:
+    """Give a host the distribution's repository, held to a minor release as RHEL's subscriptions can."""
+    files = {"/etc/yum.repos.d/rocky.repo": REPOSITORY.format(server=server), "/etc/dnf/vars/releasever": "9.3\n"}
+    for path, content in files.items():
+        done = lab.exec(host, ["sh", "-c", f"cat >{path}"], stdin=content.encode())
+        assert done.returncode == 0, done.stderr
 
 
 def mirror_zookeeper(mirror: Path, code: Path) -> None:

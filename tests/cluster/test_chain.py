@@ -1,6 +1,6 @@
-"""The chain of the README, typed as it stands there: an installed package, five bare hosts, the guide's app, `verify`.
+"""The README's inventory and commands, typed as they stand there, on five hosts whose only way out is a proxy.
 
-Only the addresses differ, and `verify` writes a report for the test to read, too.
+Only the addresses differ. `make test` uses hosts that already have the large packages; bare ones are `slow`.
 """
 
 from __future__ import annotations
@@ -8,99 +8,203 @@ from __future__ import annotations
 import os
 import re
 import shutil
+import sys
 import xml.etree.ElementTree as Xml
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
+import yaml
 
 from mesosctl import lab
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind, Lab
+from tests import lab_proxy
+from tests.cluster import rhel
 from tests.cluster.conftest import eventually, page
 from tests.cluster.desk import Desk
+from tests.cluster.proxy_site import PASSWORD, USER, site
 from tests.conftest import temporary_lab
+from tests.demo import readme_inventory
+from tests.lab_proxy import LabProxy
 
 ROOT = Path(__file__).parents[2]
 CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples")
-"""What of the repository the chain needs."""
-EDITS = """sed -i -e 's|# key: .*|key: {key}|' -e 's/^# selinux:/selinux:/' "$1\""""
-"""What a person changes in the inventory: the key that opens the hosts, and SELinux' mode."""
-PROMISED: dict[str, tuple[ExitCode, str]] = {
-    "pipx install .": (ExitCode.OK, ""),
-    "mesosctl init": (ExitCode.OK, "inventory.yaml written"),
-    "$EDITOR inventory.yaml": (ExitCode.OK, ""),
-    "mesosctl validate": (ExitCode.OK, "valid, cluster mesos with 5 hosts"),
-    "mesosctl hosts trust": (ExitCode.OK, "stored 5 in"),
-    "mesosctl check": (ExitCode.OK, "check mesos: passed; 0 errors"),
-    "mesosctl plan": (ExitCode.CHANGES_PENDING, "changes pending on 5 hosts"),
-    "mesosctl bootstrap": (ExitCode.OK, "changes on 5 hosts"),
-    "mesosctl start-cluster": (ExitCode.OK, "status mesos: green"),
-    "mesosctl status": (ExitCode.OK, "status mesos: green"),
-    "mesosctl example nginx | mesosctl app run -": (ExitCode.OK, "1 of 1 running"),
-    "mesosctl verify": (ExitCode.OK, "0 failed"),
-}
-"""The commands in their order, how each ends, and what it says where it did what the README promises."""
+"""What of the repository the commands need."""
+INSTALL = "pipx install ."
+BOOTSTRAP = "mesosctl bootstrap inventory.yaml"
+START = "mesosctl start-cluster"
+SET_PROXY = "mesosctl proxy set"
+VERIFY = "mesosctl verify --junit report.xml"
+PLAN = "mesosctl plan"
+RUN_NGINX = "mesosctl app apply examples/nginx.json"
 
 
-def chain() -> list[str]:
-    """The commands of the README from the installation on, without their comments."""
-    readme = (ROOT / "README.md").read_text()
-    lines = re.findall(r"^ {4}((?:pipx|mesosctl|\$EDITOR) .*)", readme, re.MULTILINE)
-    return [line.partition(" #")[0].strip() for line in lines if not line.startswith("mesosctl dev")]
+def test_the_readme_has_these_commands() -> None:
+    lines = re.findall(r"^ {4}((?:pipx|mesosctl) .*)", (ROOT / "README.md").read_text(), re.MULTILINE)
+    commands = [line.partition(" #")[0].strip() for line in lines]
+    assert commands == [
+        INSTALL,
+        BOOTSTRAP,
+        START,
+        SET_PROXY,
+        "mesosctl bootstrap --yes",
+        START,
+        VERIFY,
+        PLAN,
+        RUN_NGINX,
+    ]
 
 
-def desk_with_clone(folder: Path, hosts: Lab) -> Desk:
-    clone = folder / "mesosctl"
+@pytest.fixture
+def hosts(request: pytest.FixtureRequest) -> Iterator[Lab]:
+    """The one lab of `make test`. With `make_lab` this test would belong to `make test-hosts`."""
+    with rhel.rhel_lab("chain", 5) if request.param == "rhel" else temporary_lab("chain", 5, request.param) as made:
+        lab_proxy.cut_off(made)
+        yield made
+
+
+@pytest.fixture
+def proxies(hosts: Lab, tmp_path: Path) -> Iterator[list[LabProxy]]:
+    with ExitStack() as stack:
+        address = hosts.hosts[0].address
+        yield [stack.enter_context(lab_proxy.running(address, tmp_path / name)) for name in ("proxy1", "proxy2")]
+
+
+@pytest.fixture
+def desk(hosts: Lab, tmp_path: Path) -> Desk:
+    """A clone of the repository, and a person whose default SSH key opens the hosts, but who has never logged in."""
+    clone, home = tmp_path / "mesosctl", tmp_path / "home"
     clone.mkdir()
     for name in CLONE:
         if (ROOT / name).is_dir():
             shutil.copytree(ROOT / name, clone / name, ignore=shutil.ignore_patterns("__pycache__"))
         else:
             shutil.copy(ROOT / name, clone / name)
-    editor = folder / "editor"
-    editor.write_text(f"#!/bin/sh\n{EDITS.format(key=hosts.key)}\n")
-    editor.chmod(0o755)
+    (home / ".ssh").mkdir(parents=True)
+    shutil.copy(hosts.key, home / ".ssh/id_ed25519")
     environment = {
         **{name: value for name, value in os.environ.items() if name != "PYTHONPATH"},
-        "EDITOR": str(editor),
-        "PIPX_HOME": str(folder / "pipx"),
-        "PIPX_BIN_DIR": str(folder / "bin"),
-        "PATH": f"{folder / 'bin'}:{os.environ['PATH']}",
+        "HOME": str(home),
+        "PIPX_HOME": str(tmp_path / "pipx"),
+        "PIPX_BIN_DIR": str(tmp_path / "bin"),
+        "PATH": os.pathsep.join([str(tmp_path / "bin"), str(Path(sys.executable).parent), os.environ["PATH"]]),
+        "LC_ALL": "C.UTF-8",
     }
     return Desk(clone, environment)
 
 
-@pytest.fixture
-def hosts() -> Iterator[Lab]:
-    """The one lab of `make test`. With `make_lab` this test would belong to `make test-hosts`."""
-    with temporary_lab("chain", 5, ImageKind.BAKED) as made:
-        yield made
+def addresses(hosts: Lab) -> list[str]:
+    return [host.address for host in hosts.hosts]
 
 
-def test_the_chain_of_the_readme(hosts: Lab, tmp_path: Path) -> None:
-    commands = chain()
-    desk = desk_with_clone(tmp_path, hosts)
-    lab.load(hosts, "nginx", [host.name for host in hosts.hosts[-2:]])
-    names = re.findall(r"(\S+)=10[.0-9]+", commands[1])
-    addresses = {name: host.address for name, host in zip(names, hosts.hosts, strict=True)}
-    commands[1] = " ".join(["mesosctl init", *(f"{name}={address}" for name, address in addresses.items())])
-    assert [command.partition(f" {names[0]}=")[0] for command in commands] == list(PROMISED)
-    commands[-1] += " --junit report.xml"
+def install(desk: Desk) -> None:
+    """With the real home, which has pip's settings and cache."""
+    Desk(desk.folder, {**desk.environment, "HOME": str(Path.home())}).type(INSTALL)
 
-    screens = []
-    for command, (end, promised) in zip(commands, PROMISED.values(), strict=True):
-        screens.append(desk.type(command, end))
-        assert promised in screens[-1], f"{command}:\n{screens[-1]}"
 
-    assert re.findall(r"^(\w+) +[0-9.]+:22 ", screens[4], re.MULTILINE) == names, "in the inventory's order"
-    places = re.findall(r"^ +([0-9.]+:\d+)$", screens[-2], re.MULTILINE)
-    assert len(places) == 1, screens[-2]
-    eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{places[0]}/"), 120)
-    service_ports = re.findall(r"URL: tcp://(\S+)", screens[-2])
-    assert service_ports == [f"{addresses[name]}:10000" for name in names[:2]], "on both ingress hosts"
-    eventually(lambda: all("Welcome to nginx!" in page(f"http://{each}/") for each in service_ports), 120)
+def bootstrap_and_start(desk: Desk) -> None:
+    screen = desk.type(BOOTSTRAP)
+    for said in ("Are these 5 fingerprints correct?", "Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
+        assert said in screen
+    assert re.search(r"status \S+: green", desk.type(START))
 
+
+def verify(desk: Desk, hosts: Lab) -> None:
+    assert "0 failed" in desk.type(VERIFY)
     report = Xml.parse(desk.folder / "report.xml").getroot()
-    found = {suite.get("name"): (suite.get("failures"), suite.get("errors")) for suite in report}
-    assert found == dict.fromkeys([*names, "cluster"], ("0", "0"))
+    problems = {suite.get("name"): (suite.get("failures"), suite.get("errors")) for suite in report}
+    assert problems == dict.fromkeys([*addresses(hosts), "cluster"], ("0", "0"))
+    cluster = load_inventory(desk.folder / "inventory.yaml")
+    assert cluster.vault, "the defaults are secured"
+    assert page(f"http://{cluster.hosts[0].address}:5050/state") == ""
+
+
+def run_nginx(desk: Desk, hosts: Lab) -> None:
+    lab.load(hosts, "nginx", [host.name for host in hosts.hosts[-2:]])
+    screen = desk.type(RUN_NGINX)
+    assert "1 of 1 running" in screen
+    [place] = set(re.findall(rf"(?:{'|'.join(addresses(hosts)[-2:])}):3\d{{4}}", screen))
+    eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{place}/"), 120)
+
+
+def reverse_the_lists(desk: Desk) -> None:
+    inventory = desk.folder / "inventory.yaml"
+    before = inventory.read_text()
+    inventory.write_text(re.sub(r"(?<=\[).*(?=\])", lambda match: ", ".join(match[0].split(", ")[::-1]), before))
+    assert inventory.read_text() != before
+
+
+@pytest.mark.parametrize(
+    "hosts", [ImageKind.BAKED, pytest.param(ImageKind.PLAIN, marks=pytest.mark.slow)], indirect=True
+)
+def test_four_lines_and_three_commands_make_a_cluster(hosts: Lab, proxies: list[LabProxy], desk: Desk) -> None:
+    first, second = proxies
+    inventory = desk.folder / "inventory.yaml"
+    inventory.write_text(readme_inventory(addresses(hosts), first.url))
+    assert len(inventory.read_text().splitlines()) == 4
+    install(desk)
+    assert desk.type(f"{BOOTSTRAP} --yes", ExitCode.FAILED).count("[host-key-unknown]") == 5
+
+    bootstrap_and_start(desk)
+    assert any("InRelease" in request for request in first.requests())
+    if hosts.image == ImageKind.PLAIN:
+        assert sum("/docker.io_" in request for request in first.requests()) == 2
+    verify(desk, hosts)
+
+    inventory.write_text(inventory.read_text().replace(first.url, second.url))
+    lab_proxy.stop(first.folder)
+    desk.type(SET_PROXY)
+    index = re.findall(r"GET (\S+/InRelease)", "\n".join(first.requests()))[0]
+    for host in hosts.hosts:
+        assert hosts.exec(host.name, ["wget", "-q", "-O", "/dev/null", index]).returncode == 0
+    assert sum(index in request for request in second.requests()) == 5
+    assert hosts.exec("h1", ["wget", "-q", "--no-proxy", "--tries=1", "-O", "/dev/null", index]).returncode != 0
+
+    run_nginx(desk, hosts)
+    reverse_the_lists(desk)
+    desk.type(PLAN)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("hosts", [ImageKind.BAKED], indirect=True)
+def test_the_same_file_works_through_ansible(hosts: Lab, proxies: list[LabProxy], desk: Desk) -> None:
+    inventory = desk.folder / "inventory.yaml"
+    inventory.write_text(readme_inventory(addresses(hosts), proxies[0].url))
+    play = f"cd {ROOT / 'roles'} && MESOSCTL_INVENTORY={inventory} ansible-playbook site.yml </dev/null | cat"
+    desk.type("mesosctl hosts trust")
+    assert desk.type(f"set -o pipefail; {play}").count("failed=0") == 5
+    assert "name" in yaml.safe_load(inventory.read_text())
+    desk.type(PLAN)
+    verify(desk, hosts)
+    run_nginx(desk, hosts)
+
+    reverse_the_lists(desk)
+    assert desk.type(f"set -o pipefail; {play}").count("changed=0") == 5
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("hosts", ["rhel"], indirect=True)
+def test_the_same_file_works_on_the_rhel_family(hosts: Lab, desk: Desk, tmp_path: Path) -> None:
+    """Two more lines lead to the local mirrors of Docker and ZooKeeper, which stand in for the internet."""
+    with site(hosts, tmp_path) as mirrors:
+        server = f"{mirrors.outside}:{mirrors.web_port}"
+        rhel.serve(hosts, mirrors)
+        rhel.mirror_zookeeper(mirrors.folder / "apache", tmp_path / "code")
+        desk.environment = {**desk.environment, "PYTHONPATH": str(tmp_path / "code")}
+        for host in hosts.hosts:
+            rhel.use_repository(hosts, host.name, server)
+        proxy = f"http://{USER}:{quote(PASSWORD, safe='')}@{mirrors.outside}:{mirrors.gate_port}/"
+        (desk.folder / "inventory.yaml").write_text(
+            readme_inventory(addresses(hosts), proxy)
+            + f"docker: {{repository: 'http://{server}/docker'}}\nzookeeper: {{mirror: 'http://{server}/apache'}}\n"
+        )
+        bootstrap_and_start(desk)
+        assert mirrors.way("/rocky/") == "proxy"
+        verify(desk, hosts)
+        run_nginx(desk, hosts)
+        reverse_the_lists(desk)
+        desk.type(PLAN)

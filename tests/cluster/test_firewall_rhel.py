@@ -9,8 +9,8 @@ import pytest
 
 from tests.cluster import proxy_site
 from tests.cluster.labs import initialized
-from tests.cluster.rhel import mirror_zookeeper, rhel_lab, serve
-from tests.cluster.test_rhel import REPOSITORY, write
+from tests.cluster.rhel import mirror_zookeeper, rhel_lab, serve, use_repository
+from tests.cluster.test_rhel import write
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +27,7 @@ def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
         cluster.code = tmp_path
         mirror_zookeeper(site.folder / "apache", cluster.code)
         server = f"{site.outside}:{site.web_port}"
-        write(cluster, "/etc/yum.repos.d/rocky.repo", REPOSITORY.format(server=server))
+        use_repository(cluster.lab, "h1", server)
         write(cluster, "/tmp/openssl.spec", OPENSSL)
         cluster.sh("h1", "cd /tmp && rpmbuild -bb -D '_topdir /tmp/rpm' openssl.spec && rpm -i rpm/RPMS/noarch/*.rpm")
 

@@ -19,18 +19,11 @@ from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster, eventually, page
 from tests.cluster.labs import initialized
 from tests.cluster.proxy_site import Site
-from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve
+from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
 from tests.demo import APP, get
 
 pytestmark = pytest.mark.hosts
 
-REPOSITORY = """\
-[baseos]
-name=Rocky Linux 9 - BaseOS
-baseurl=http://{server}/rocky/
-gpgcheck=1
-gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
-"""
 ENGINE = ["container-selinux", "containerd.io", "docker-ce", "docker-ce-cli"]
 TOOLS = ["gzip", "tar"]
 OTHERS = ["haproxy", "iproute", "java-17-openjdk-headless", "openssl", "python3.11", "socat", "unbound", *TOOLS]
@@ -60,8 +53,7 @@ def site(made: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Si
 
 @pytest.fixture(scope="module")
 def host(made: Cluster, site: Site, tmp_path_factory: pytest.TempPathFactory) -> Cluster:
-    """The host with the distribution's repository, held to a minor release as RHEL's subscriptions can. The inventory
-    only gains the way to the local mirrors: their addresses and the proxy."""
+    """The inventory only gains the way to the local mirrors: their addresses and the proxy."""
     server, proxy = f"{site.outside}:{site.web_port}", f"http://{site.outside}:{site.gate_port}"
     made.code = tmp_path_factory.mktemp("code")
     mirror_zookeeper(site.folder / "apache", made.code)
@@ -77,8 +69,7 @@ def host(made: Cluster, site: Site, tmp_path_factory: pytest.TempPathFactory) ->
         document.setdefault("zookeeper", {})["mirror"] = f"http://{server}/apache"
 
     made.edit(declare)
-    write(made, "/etc/yum.repos.d/rocky.repo", REPOSITORY.format(server=server))
-    write(made, "/etc/dnf/vars/releasever", "9.3\n")
+    use_repository(made.lab, "h1", server)
     return made
 
 

@@ -21,7 +21,9 @@ import yaml
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from mesosctl.lab.state import locked
+from tests import lab_proxy
 from tests.conftest import LabFactory
+from tests.demo import readme_inventory
 
 ROOT = Path(__file__).parents[2]
 CLONE = ("Vagrantfile", "vagrant", "inventory.vagrant.yaml")
@@ -41,10 +43,7 @@ class Desk:
             copy = shutil.copytree if (ROOT / name).is_dir() else shutil.copy
             copy(ROOT / name, self.folder / name)
         document = yaml.safe_load((self.folder / CLONE[-1]).read_text())
-        document["hosts"] = {
-            "m1": {"address": f"{NETWORK}.11", "roles": ["zookeeper", "master", "marathon"], "zookeeper_id": 1},
-            "a1": {"address": f"{NETWORK}.21", "roles": ["agent"]},
-        }
+        document.update(masters=[f"{NETWORK}.11"], zookeepers=[f"{NETWORK}.11"], agents=[f"a1={NETWORK}.21"])
         (self.folder / INVENTORY).write_text(yaml.safe_dump(document, sort_keys=False))
         self.environment = {
             **{name: value for name, value in os.environ.items() if not name.startswith(("VAGRANT_", "MESOSCTL_"))},
@@ -127,3 +126,20 @@ def test_the_chain(desk: Desk) -> None:
 def test_vagrant_up_ends_with_a_running_cluster(desk: Desk) -> None:
     desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
     assert "status vagrant: green" in desk.run("vagrant", "up", MESOSCTL_VAGRANT_PROVISION="1")
+
+
+@pytest.mark.slow
+def test_the_inventory_of_the_readme_needs_only_vagrants_login(desk: Desk, tmp_path: Path) -> None:
+    addresses = [f"{NETWORK}.{number}" for number in (11, 12, 13, 21, 22)]
+    login = yaml.safe_dump({"ssh": yaml.safe_load((ROOT / CLONE[-1]).read_text())["ssh"]})
+    inventory = desk.folder / INVENTORY
+    desk.run(sys.executable, str(ROOT / "vagrant" / "build.py"), "docker")
+    inventory.write_text(readme_inventory(addresses, "") + login)
+    up, *commands = job()
+    desk.run(*shlex.split(up))  # makes the network in which the proxy listens
+    with lab_proxy.running(addresses[0], tmp_path / "proxy") as proxy:
+        inventory.write_text(readme_inventory(addresses, proxy.url) + login)
+        said = "".join(desk.run(*shlex.split(line), MESOSCTL_INVENTORY=INVENTORY) for line in commands)
+        assert re.search(r"verify \S+: passed", said)
+        desk.run("mesosctl", "exec", "-i", INVENTORY, "--limit", addresses[-1], "apt-get update")
+        assert any("InRelease" in request for request in proxy.requests())
