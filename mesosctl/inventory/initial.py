@@ -48,6 +48,7 @@ marathon:
     enable_features: task_killing,maintenance_mode
 """
 _HARDENED: dict[str, object] = {
+    **dict.fromkeys(("no_new_privileges", "private_directories", "private_images"), True),
     "admin_credentials": (),
     "protect_zookeeper_root": True,
     "restrict_node_key": True,
