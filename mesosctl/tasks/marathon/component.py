@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from urllib.parse import quote
 
 from mesosctl.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
 from mesosctl.resources.types import Resource
+from mesosctl.tasks import set_aside
 from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.marathon import configuration, service
@@ -38,6 +42,8 @@ class MarathonState:
     """Tasks that are running."""
     troubled: tuple[AppDiagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
+    set_aside: tuple[HostFailure, ...] = ()
+    """Stored items that it cannot act on."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -89,6 +95,7 @@ if [ "$_standing" = leader ]; then
 	{service.metrics(cluster, host)} | sed "s|{{ *\\"value\\" *: *\\([0-9.e+-]*\\) *}}|\\1|g" |
 		metrics '[.a-z]*marathon[.][.a-z]*' | grep -F {" ".join(f"-e {name}" for name in (*_APPS, *_TASKS))}
 	tell diagnoses "$({packed(service.troubled(cluster, host))})"
+	tell marathon_set_aside "$({packed(service.set_aside_items(cluster, host))})"
 fi
 """
 
@@ -97,7 +104,21 @@ def read(answer: PrintedValues) -> MarathonState:
     metrics = answer.metrics()
     apps, tasks = (int(max(metrics.get(name, 0) for name in names)) for names in (_APPS, _TASKS))
     troubled = tuple(filter(None, map(app_diagnosis, unpacked(answer.first("diagnoses")).get("diagnoses") or ())))
-    return MarathonState(standing=answer.first("marathon"), apps=apps, tasks=tasks, troubled=troubled)
+    return MarathonState(
+        standing=answer.first("marathon"),
+        apps=apps,
+        tasks=tasks,
+        troubled=troubled,
+        set_aside=tuple(set_aside.problems(set_aside.read(answer.first("marathon_set_aside")), _repair)),
+    )
+
+
+def _repair(item: SetAside) -> str:
+    if item.kind == "record":
+        return f"restore a backup, or delete it as an admin: DELETE /v2/set-aside?record={quote(item.id)} on Marathon"
+    if item.kind == "job":
+        return f"apply a corrected definition, or delete it: mesosctl job destroy {item.id}"
+    return f"apply a corrected definition, or delete it: mesosctl app destroy {item.id} --force"
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
@@ -156,5 +177,13 @@ COMPONENT = Component(
     address=service.address,
     open_to_all=_open_to_all,
     leftovers=_leftovers,
-    probe=Probe(title="Marathon", key="marathon", summary_key="marathon", ask=ask, read=read, judge=judge),
+    probe=Probe(
+        title="Marathon",
+        key="marathon",
+        summary_key="marathon",
+        ask=ask,
+        read=read,
+        judge=judge,
+        problems=lambda state: state.set_aside,
+    ),
 )

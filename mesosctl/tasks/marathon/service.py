@@ -59,6 +59,11 @@ def troubled(cluster: Cluster, host: Host) -> str:
     return _get(cluster, host, f"/v2/diagnoses?{'&'.join(f'status={status}' for status in TROUBLED)}")
 
 
+def set_aside_items(cluster: Cluster, host: Host) -> str:
+    """A sh command that prints the stored items that Marathon cannot act on."""
+    return _get(cluster, host, "/v2/set-aside")
+
+
 def address(cluster: Cluster, host: Host) -> str:
     """The URL of a host's Marathon for clients and browsers."""
     return f"{'https' if cluster.marathon.https_only else 'http'}://{_advertised(cluster, host)}"

@@ -5,13 +5,16 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
-from urllib.parse import unquote
+from urllib.parse import quote, unquote
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
 from mesosctl.resources.types import Resource
+from mesosctl.tasks import set_aside
 from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
@@ -40,6 +43,8 @@ class MasterState:
     """Frameworks that are not connected, although their tasks may run."""
     subscribed: tuple[str, ...] | None = None
     """Names of the frameworks that are subscribed; None if the master does not say (before Mesos 1.9)."""
+    set_aside: tuple[HostFailure, ...] = ()
+    """Records of the registry that it cannot read."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -104,6 +109,7 @@ if [ "$_standing" = leader ]; then
 	printf '%s\\n' "$_metrics" | metrics 'master/[sft][a-z]*_[a-z]*'
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
 	tell slaves "$({packed(service.agents(cluster, host))})"
+	tell master_set_aside "$({packed(service.master_set_aside(cluster, host))})"
 fi
 """
 
@@ -122,7 +128,12 @@ def read(answer: PrintedValues) -> MasterState:
         draining=tuple(name for name in sorted(drains) if drains[name].get("state") != "DRAINED"),
         disconnected=int(metrics.get("master/frameworks_disconnected", 0)),
         subscribed=_subscribed(metrics),
+        set_aside=tuple(set_aside.problems(set_aside.read(answer.first("master_set_aside")), _repair)),
     )
+
+
+def _repair(item: SetAside) -> str:
+    return f"set it again, or delete it as an admin: DELETE /set-aside?record={quote(item.id)} on the leading master"
 
 
 def unpacked_agents(word: str) -> list[dict[str, Any]]:
@@ -196,5 +207,13 @@ COMPONENT = Component(
     leftovers=_leftovers,
     after_reset=lambda: [releases.all_releases()],
     open_to_all=_open_to_all,
-    probe=Probe(title="Mesos", key="master", summary_key="masters", ask=ask, read=read, judge=judge),
+    probe=Probe(
+        title="Mesos",
+        key="master",
+        summary_key="masters",
+        ask=ask,
+        read=read,
+        judge=judge,
+        problems=lambda state: state.set_aside,
+    ),
 )

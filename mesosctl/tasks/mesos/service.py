@@ -245,6 +245,11 @@ def agents(cluster: Cluster, host: Host) -> str:
     return _get(master_flags(cluster, host), "/slaves", "credentials")
 
 
+def master_set_aside(cluster: Cluster, host: Host) -> str:
+    """A sh command that prints the records of the registry that the host's master cannot read."""
+    return _get(master_flags(cluster, host), "/set-aside", "credentials")
+
+
 def frameworks(cluster: Cluster, host: Host) -> str:
     """A sh command that prints what the host's master answers to `/frameworks`."""
     return _get(master_flags(cluster, host), "/frameworks", "credentials")
