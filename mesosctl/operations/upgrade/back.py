@@ -85,6 +85,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
                 "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
                 "images (docs/defaults.md)"
             )
+        if "limits" in former.lacks:
+            losses += _lost_protections(context.cluster)
         return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses)
 
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
@@ -103,3 +105,17 @@ def _lost_features(cluster: Cluster) -> Iterator[str]:
         )
     if user := cluster.hardening.task_user:
         yield f"the previous version has no hardening.task_user: new tasks will run as root instead of {user}"
+
+
+def _lost_protections(cluster: Cluster) -> Iterator[str]:
+    in_use = {
+        "hardening.no_new_privileges": cluster.hardening.no_new_privileges,
+        "hardening.private_directories": cluster.hardening.private_directories,
+        "hardening.private_images": cluster.hardening.private_images,
+        "tasks.process_limit": cluster.tasks.process_limit,
+        "tasks.check_ports": cluster.tasks.check_ports,
+        "marathon.flags.limits": cluster.marathon.flags.get("limits"),
+        "mesos.master.flags.limits": cluster.mesos.master.flags.get("limits"),
+    }
+    if keys := [key for key, value in in_use.items() if value]:
+        yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

@@ -8,6 +8,9 @@ places() {
 	grep -hoE '^(server\.[0-9]+|dataDir|dataLogDir|clientPort)=.*|MESOS_(work_dir|quorum|zk|master)=.*|--zk [^ ]+' "$1" | tr -d "\"'" | sort
 }
 
+# identity FILE: what an agent compares with its checkpoint. It does not start with less than it has had since.
+identity() { grep -hE 'MESOS_(attributes|resources|domain)=' "$1" 2>/dev/null | sort; }
+
 # trust FILE: what decides whom a server talks to. One that returned to former values could not join the others.
 trust() {
 	case $1 in
@@ -42,6 +45,7 @@ if [ -f "$S/former/paths" ]; then
 		_was=$S/former/files/$(printf %s "$_path" | tr / %)
 		[ "$(trust "$_path")" = "$(trust "$_was")" ] || tell secured "$_path"
 		case $_path in *.pem | *.service) continue ;; esac
+		case $_path in */mesos-agent-env.sh) [ "$(identity "$_path")" = "$(identity "$_was")" ] || [ "$_state" = absent ] || tell grown "$_path" ;; esac
 		if [ "$_state" = absent ]; then
 			[ ! -e "$_path" ] || tell moved "$_path"
 		elif [ ! -f "$_path" ] || [ "$(places "$_path")" != "$(places "$_was")" ]; then

@@ -49,6 +49,7 @@ FEATURES = {
     "names": "runtime/names/controller.py",
     "alerts": "runtime/marathon/api/alert_metrics.py",
     "users": "logins.py",
+    "limits": "limits.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
 
@@ -259,6 +260,8 @@ def former(run: Run) -> Former:
             f"{name}: {path} now has different data directories, servers or quorum" for path in answer.all("moved")
         ]
         reasons += [f"{name}: {path} now has different TLS settings or authorities" for path in answer.all("secured")]
+        if answer.all("grown"):
+            reasons.append(f"{name}: its agent now has other resources, disks, attributes or a zone")
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
