@@ -12,11 +12,6 @@ from mesosctl.runtime.protocol.tasks import UNLIMITED
 BRIDGE_NETWORK = "mesos-bridge"
 """The name of the host's bridge network in a NetworkInfo."""
 
-HARMLESS_PARAMETERS = frozenset(
-    {"cap-drop", "hostname", "init", "label", "read-only", "shm-size", "stop-signal", "workdir"}
-)
-"""Docker parameters that give a container no further access to its host."""
-
 
 def docker_image(container: ContainerInfo | None) -> Image.Docker | None:
     """Return the Docker image of a container of type MESOS, if it has one."""

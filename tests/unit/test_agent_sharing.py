@@ -3,18 +3,31 @@
 from __future__ import annotations
 
 import asyncio
+import io
+import tarfile
 from collections import Counter
 from pathlib import Path
 
 import msgspec
+import pytest
 
 from mesosctl.logins import LoginEntry
+from mesosctl.runtime.agent.docker_entry import reaches_host_as_root
 from mesosctl.runtime.agent.private_images import PrivateImages
+from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.shares import Shares
+from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED
+from mesosctl.runtime.docker.image_accounts import _uids
 from mesosctl.runtime.http import redaction as of_mesos
 from mesosctl.runtime.marathon.api import redaction as of_marathon
-from mesosctl.runtime.protocol.basics import Label, Parameter
-from mesosctl.runtime.protocol.containers import CommandInfo, Environment
+from mesosctl.runtime.protocol.basics import ExecutorID, Label, Parameter
+from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
+from mesosctl.runtime.protocol.resources import Volume
+from mesosctl.runtime.protocol.tasks import ExecutorInfo
+
+SECRET_FILE = Volume(mode=Volume.Mode.RO, container_path="/s", source=Volume.Source(type=Volume.Source.Type.SECRET))
+OWN_PATH = Volume(mode=Volume.Mode.RW, container_path="/srv", host_path="data")
+HOST_PATH = Volume(mode=Volume.Mode.RW, container_path="/srv", host_path="/etc")
 
 
 def test_hanging_downloads_of_one_app_delay_no_other() -> None:
@@ -46,6 +59,29 @@ def test_an_image_is_private_to_the_groups_that_pulled_it_with_their_own_login(t
     assert images.may_use("from a bundle", "/a/img")
     images.publish("private")
     assert images.may_use("private", "/a/img")
+
+
+def test_the_accounts_of_an_image_get_into_its_volume_but_not_those_of_tasks() -> None:
+    passwd = b"root:x:0:0::/:\npostgres:x:999:999::/:\nbroken\ngroup:x:65519:1::/:\nnobody:x:65534:1::/:\n"
+    archive, member = io.BytesIO(), tarfile.TarInfo("passwd")
+    member.size = len(passwd)
+    with tarfile.open(fileobj=archive, mode="w") as tar:
+        tar.addfile(member, io.BytesIO(passwd))
+    assert _uids(archive.getvalue()) == [999]
+    assert _uids(archive.getvalue()[:520]) == _uids(b"") == []
+
+
+@pytest.mark.parametrize(
+    ("mount", "is_confined", "is_refused"),
+    [(SECRET_FILE, False, False), (OWN_PATH, False, True), (OWN_PATH, True, False), (HOST_PATH, True, True)],
+)
+def test_deploy_enters_the_containers_that_it_may_run(mount: Volume, is_confined: bool, is_refused: bool) -> None:
+    parameters = (Parameter(*STAY_UNPRIVILEGED), Parameter("user", "1000")) if is_confined else ()
+    docker = ContainerInfo.DockerInfo("nginx", ContainerInfo.DockerInfo.Network.BRIDGE, parameters=parameters)
+    container = ContainerInfo(type=ContainerInfo.Type.DOCKER, docker=docker, volumes=(mount,))
+    info = ExecutorInfo(executor_id=ExecutorID("e"), container=container)
+    executor = ExecutorRecord(info=info, container_id="c", directory="/c", user=None, is_command=True, launched_at=0)
+    assert reaches_host_as_root(executor) is is_refused
 
 
 def test_all_servers_hide_the_same_values() -> None:

@@ -40,7 +40,7 @@ from mesosctl.runtime.agent.shares import FETCHES, Shares, owner_of
 from mesosctl.runtime.agent.statistics import running
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
-from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes, volume_path
+from mesosctl.runtime.agent.volumes import close_volume, link_volumes, volume_paths
 from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.container_info import in_docker
@@ -273,7 +273,7 @@ class Containers:
             )
         if prefix := self._flags.group_users:
             users = {executor.user, *map(executor.user_of, executor.tasks())}
-            await prepare_accounts(prefix, users, self._volume_paths(executor))
+            await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
         self._link_volumes(executor)
         for name in ("stdout", "stderr"):
@@ -301,13 +301,10 @@ class Containers:
             async with self._fetch_shares.turn(owner_of(running[1]) if running else ""):
                 await self.fetcher.fetch(uris, to)
 
-    def _volume_paths(self, executor: ExecutorRecord) -> list[Path]:
-        return [volume_path(self._flags.work_dir, volume) for volume in filter(is_volume, executor.resources())]
-
     def _link_volumes(self, executor: ExecutorRecord) -> None:
         """Link persistent volumes into the sandbox. Docker containers mount them: links would be broken there."""
         if self._flags.close_volumes:
-            for volume in filter(Path.is_dir, self._volume_paths(executor)):
+            for volume in filter(Path.is_dir, volume_paths(self._flags.work_dir, executor.resources())):
                 close_volume(volume)
         if not in_docker(executor.info.container):
             link = partial(link_volumes, self._flags.work_dir, executor.directory)

@@ -14,8 +14,8 @@ import stat
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
-from mesosctl.runtime.agent.posix_acl import admit
 from mesosctl.runtime.agent.sandbox import link_within
+from mesosctl.runtime.posix_acl import admit
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 
@@ -71,6 +71,10 @@ def volume_path(work_dir: str, volume: Resource) -> Path:
     if is_whole_disk(volume):
         return root
     return root / "volumes" / "roles" / role_of(volume).replace("/", " ") / persistence_id(volume)
+
+
+def volume_paths(work_dir: str, resources: Iterable[Resource]) -> list[Path]:
+    return [volume_path(work_dir, volume) for volume in filter(is_volume, resources)]
 
 
 def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> None:

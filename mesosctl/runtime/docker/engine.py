@@ -115,6 +115,15 @@ class Engine:
             body = open_files.with_own_limit(body)
         await self._call("POST", "/containers/create", {"name": name}, body)
 
+    async def archive(self, name: str, path: str, most: int) -> bytes:
+        """Return the first `most` bytes of a tar archive with a file of a container; none if it has no such file."""
+        content = b""
+        with _allowing(_NOT_FOUND):
+            async with self._request("GET", f"/containers/{name}/archive", {"path": path}, None) as answer:
+                while len(content) < most and (chunk := await answer.content.read(most - len(content))):
+                    content += chunk
+        return content
+
     async def start(self, name: str) -> None:
         await self._call("POST", f"/containers/{name}/start")
 

@@ -26,7 +26,7 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
-from mesosctl.runtime.agent.volumes import bind_volumes
+from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
 from mesosctl.runtime.docker.create import (
@@ -107,6 +107,7 @@ class DockerContainerizer:
         # The executor of a command task runs outside the container, whose limits are those of the task.
         own = executor.info.resources if not executor.is_command else ()
         held = Resources.of([*own, *(resource for task in executor.tasks() for resource in task.info.resources)])
+        volumes = volume_paths(self._flags.work_dir, executor.resources())
         return ContainerPlace(
             socket=self._flags.docker_socket,
             name=f"{NAME_PREFIX}{executor.container_id}",
@@ -122,6 +123,7 @@ class DockerContainerizer:
             variables=self._variables,
             secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
             resolver=container_resolver(),
+            closed_volumes=tuple(map(str, volumes)) if self._flags.close_volumes else (),
             process_limit=self._flags.task_process_limit,
         )
 

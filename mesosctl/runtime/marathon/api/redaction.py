@@ -53,10 +53,6 @@ async def redacted(json: bytes, login: LoginEntry) -> bytes:
     return work() if len(json) < _LONG_BYTES else await asyncio.to_thread(work)
 
 
-def without_url_logins(text: str) -> str:
-    return visible(ValueKind.TEXT, text)
-
-
 def _visible(value: Any, login: LoginEntry, *, is_own: bool) -> Any:
     if isinstance(value, list):
         return [_visible(item, login, is_own=is_own) for item in value]

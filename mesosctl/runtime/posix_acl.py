@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import os
 import struct
+from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 
@@ -16,7 +17,7 @@ _VERSION = struct.pack("<I", 2)
 _ENTRY = struct.Struct("<HHI")
 _OWNER, _USER, _GROUP, _MASK, _OTHERS = 0x01, 0x02, 0x04, 0x10, 0x20
 _NOBODY = 2**32 - 1
-_ALL = 7
+_ALL, _READ = 0o7, 0o5
 
 Entries = dict[tuple[int, int], int]
 """Permissions by tag and id."""
@@ -27,18 +28,29 @@ def admit(directory: Path, uid: int) -> None:
 
     Raises OSError, for example if the file system does not support access control lists.
     """
-    found = directory.stat()
-    mode = found.st_mode
+    owner = directory.stat().st_uid
+    for name in (_DEFAULT, _ACCESS):  # the second changes the mode, from which the first starts
+        _extend(directory, name, {(_USER, owner): _ALL, (_USER, uid): _ALL, (_MASK, _NOBODY): _ALL})
+
+
+def let_read(directory: Path, uids: Iterable[int]) -> None:
+    """Let users list a directory and pass through it. Those who have rights keep them. Raises OSError."""
+    present = _read(directory, _ACCESS)
+    readers = {(_USER, uid): present.get((_USER, uid), 0) | _READ for uid in uids}
+    mask = directory.stat().st_mode >> 3 & _ALL  # with a list, the group's bits are its mask
+    _extend(directory, _ACCESS, readers | {(_MASK, _NOBODY): mask | _READ})
+
+
+def _extend(directory: Path, name: str, more: Entries) -> None:
+    mode = directory.stat().st_mode
     plain = {
         (_OWNER, _NOBODY): mode >> 6 & _ALL,
         (_GROUP, _NOBODY): mode >> 3 & _ALL,
         (_OTHERS, _NOBODY): mode & _ALL,
     }
-    for name in (_ACCESS, _DEFAULT):
-        entries = _read(directory, name) or dict(plain)
-        entries |= {(_USER, found.st_uid): _ALL, (_USER, uid): _ALL, (_MASK, _NOBODY): _ALL}
-        content = b"".join(_ENTRY.pack(tag, entries[tag, who], who) for tag, who in sorted(entries))
-        os.setxattr(directory, name, _VERSION + content)
+    entries = (_read(directory, name) or plain) | more
+    content = b"".join(_ENTRY.pack(tag, entries[tag, who], who) for tag, who in sorted(entries))
+    os.setxattr(directory, name, _VERSION + content)
 
 
 def _read(directory: Path, name: str) -> Entries:
