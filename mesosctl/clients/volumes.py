@@ -26,7 +26,7 @@ Connect = Callable[[str], HttpServer]
 PARALLEL = 32
 _UUID = r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}"
 _MARATHON_TASK = re.compile(rf"(.+?)\.(?:instance-|marathon-)?{_UUID}(?:\..+)?")
-_MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}")
+_MARATHON_VOLUME = re.compile(rf"([^#]+)#.+#{_UUID}", re.DOTALL)
 
 
 class NotFoundOnAgent(MesosctlError):
