@@ -10,8 +10,6 @@ from mesosctl.transport.http import HttpAnswer
 
 AGAIN = (502, 503, 504)
 """Statuses of a Marathon that does not know or reach the leader."""
-_VAGUE = ("Object is not valid", "Invalid JSON")
-"""Marathon's headlines for wrong fields, also in a file that was YAML."""
 LOCKED_FIX = "wait for it (mesosctl app wait), undo it (mesosctl app cancel), or replace it with --force"
 
 
@@ -21,6 +19,10 @@ class MarathonError(MesosctlError):
 
 class NotFound(MarathonError):
     """There is no such app, version or deployment."""
+
+
+class NoSuchMethod(MarathonError):
+    """The path exists, but not with this method."""
 
 
 class InvalidDefinition(MarathonError):
@@ -68,6 +70,8 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
         return Forbidden(message, where=where, fix="ask an admin, or use another login with --user")
     if answer.status == 404:
         return NotFound(message, where=where, fix=None if body else "is it a Marathon? Check --marathon")
+    if answer.status == 405:
+        return NoSuchMethod(f"{message} (status 405)", where=where)
     if answer.status in AGAIN:
         return Unavailable(
             message, where=where, fix="try again; if no leader is elected soon, mesosctl doctor says why"
@@ -77,9 +81,9 @@ def failure(answer: HttpAnswer, where: str, sent: object = None, *, has_login: b
 
 def refused(body: dict[str, Any], where: str, sent: object = None) -> InvalidDefinition:
     """The error for a definition that is not valid, from Marathon's JSON about it."""
-    message, details = str(body["message"]), _details(body, sent)
-    if details and message in _VAGUE:
-        message = "the definition is not valid"
+    details = _details(body, sent)
+    # Marathon's own headline says little, and speaks of JSON even if the file was YAML.
+    message = "the definition is not valid" if details else str(body["message"])
     return InvalidDefinition("\n".join([f"{message}:", *details]) if details else message, where=where)
 
 
@@ -94,18 +98,20 @@ def _locked(deployments: Iterable[Any], where: str) -> Locked:
 
 def _details(body: dict[str, Any], sent: object) -> list[str]:
     """A line for each wrong field, such as `  /container/docker/image: must not be empty`."""
-    from mesosctl.clients.type_errors import explained  # commands that succeed start faster without it
+    from mesosctl.marathon_model import Violation  # commands that succeed start faster without these
+    from mesosctl.marathon_model.type_errors import explain
 
     details = body.get("details")
     if isinstance(details, str):
         return [f"  {details}"]
     lines = []
-    for each in details if isinstance(details, list) else ():
-        if isinstance(each, dict):
-            path, wrong = each.get("path") or "/", each.get("errors") or []
-            wrong = wrong if isinstance(wrong, list) else [wrong]
-            errors = [explained(str(path), _one(error), sent) for error in wrong]
-            lines.append(f"  {errors[0][0] if errors else path}: {'; '.join(message for _, message in errors)}")
+    for detail in details if isinstance(details, list) else ():
+        if isinstance(detail, dict):
+            path, errors = str(detail.get("path") or "/"), detail.get("errors") or []
+            errors = errors if isinstance(errors, list) else [errors]
+            violations = [explain(Violation(path, _one(error)), sent) for error in errors]
+            messages = "; ".join(violation.message for violation in violations)
+            lines.append(f"  {violations[0].path if violations else path}: {messages}")
     return lines
 
 

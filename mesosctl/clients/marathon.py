@@ -1,23 +1,44 @@
 """A client of Marathon's REST API (`/v2/…` of Marathon 1.5), as far as `mesosctl app` needs it.
 
-Definitions are passed on as JSON, so that fields of later Marathons work as well.
+Answers are decoded into structs. Only definitions stay JSON, so that fields of later Marathons work as well.
 """
 
 from __future__ import annotations
 
-import base64
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 from urllib.parse import quote
 
-from mesosctl.clients.errors import MarathonError, NotFound, Unavailable, failure
+import msgspec
+
+from mesosctl.clients.answers import (
+    DeploymentAnswer,
+    EventAnswer,
+    InfoAnswer,
+    LogPart,
+    LogSourceAnswer,
+    NameListAnswer,
+    QueueAnswer,
+    RoutesAnswer,
+    ShownSpec,
+    Spec,
+    Struct,
+    Verbatim,
+    decoded,
+)
+from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, failure
 from mesosctl.errors import MesosctlError
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers import verdict
+from mesosctl.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 
 Json = dict[str, Any]
+
+STATE = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
+"""What an answer must embed for the state of an app."""
 
 
 @frozen()
@@ -28,6 +49,14 @@ class Deployment:
     version: str
 
 
+class _Begun(msgspec.Struct, frozen=True, rename="camel"):
+    """The answer to a change: a deployment, or the new app or pod."""
+
+    deployment_id: str = ""
+    version: str = ""
+    deployments: tuple[DeploymentRef, ...] = ()
+
+
 class MarathonClient:
     """The Marathons of one cluster. Requests go to the first server that answers, which forwards them to the leader.
 
@@ -36,21 +65,22 @@ class MarathonClient:
 
     def __init__(self, servers: Sequence[HttpServer]) -> None:
         self._servers = list(servers)
-        self._info: Json | None = None
+        self._info: InfoAnswer | None = None
 
     @property
     def url(self) -> str:
         """The server that is asked first."""
         return self._servers[0].url
 
-    def info(self) -> Json:
-        return self._object("/v2/info")
+    def framework_id(self) -> str | None:
+        """None until Marathon has registered with a master."""
+        return self._get(InfoAnswer, "/v2/info").framework_id
 
     def master_url(self) -> str | None:
         """The address of the leading master, None while Marathon has none."""
-        info = self._object("/v2/info", {"embed": "masterUrl"})
-        url = info.get("masterUrl") or (info.get("marathon_config") or {}).get("mesos_leader_ui_url")
-        return url.rstrip("/") if isinstance(url, str) else None
+        info = self._get(InfoAnswer, "/v2/info", {"embed": "masterUrl"})
+        url = info.master_url or info.config.mesos_leader_ui_url
+        return url.rstrip("/") if url else None
 
     def responding(self) -> HttpServer:
         """The first server that responds at all, for a request that must be sent only once."""
@@ -60,117 +90,120 @@ class MarathonClient:
                 return server
         return self._servers[-1]
 
-    def settings(self) -> Json:
-        """`info`, asked only once: for what stays the same while a command runs."""
+    def settings(self) -> InfoAnswer:
+        """Asked only once: for what stays the same while a command runs."""
         if self._info is None:
-            self._info = self._object("/v2/info", {"embed": "setup"})
+            self._info = self._get(InfoAnswer, "/v2/info", {"embed": "setup"})
         return self._info
 
-    def apps(
-        self, *, id: str | None = None, label: str | None = None, cmd: str | None = None, embed: Sequence[str] = ()
-    ) -> list[Json]:
-        """The apps that match: `id` and `cmd` are parts of these fields, `label` is a selector such as `tier==web`."""
-        query: Json = {name: value for name, value in (("id", id), ("label", label), ("cmd", cmd)) if value}
-        found = self._object("/v2/apps", {**query, "embed": [f"apps.{each}" for each in embed]}).get("apps")
-        return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
+    def apps(self, *, id: str | None = None, label: str | None = None, embed: Sequence[str] = ()) -> list[ShownSpec]:
+        """The apps that match: `id` is a part of their ids, `label` is a selector such as `tier==web`."""
+        query: Json = {name: value for name, value in (("id", id), ("label", label)) if value}
+        query["embed"] = [f"apps.{part}" for part in embed]
+        return [self._shown(AppAnswer, app) for app in self._listed("/v2/apps", "apps", query)]
 
-    def app(self, id: str) -> Json:
+    def app(self, id: str) -> ShownSpec:
         """The app with its tasks, deployments, last failure and diagnosis. Raises NotFound."""
-        query = {
-            "embed": [f"app.{each}" for each in ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")]
-        }
-        found = self._object(f"/v2/apps{_path(id)}", query).get("app")
-        if not isinstance(found, dict):
-            raise MarathonError(f"has no app in its answer about {id}", where=self.url)
-        return found
+        answer = self._object(f"/v2/apps{_path(id)}", {"embed": [f"app.{part}" for part in STATE]})
+        return self._shown(AppAnswer, answer.get("app"))
 
-    def definitions(self) -> list[Json]:
+    def definitions(self) -> list[Spec]:
         """The definitions of all apps and pods."""
-        return [*self.apps(), *(status["spec"] for status in self.pods())]
+        return [shown.spec for shown in (*self.apps(), *self.pods())]
 
     def versions(self, id: str) -> list[str]:
         """The versions of an app, the newest first."""
-        found = self._object(f"/v2/apps{_path(id)}/versions").get("versions") or []
-        return [str(each) for each in found]
+        return decoded(self._listed(f"/v2/apps{_path(id)}/versions", "versions"), list[str], self.url)
 
-    def app_at(self, id: str, version: str) -> Json:
+    def app_at(self, id: str, version: str) -> Spec:
         """The definition of an app in an earlier version. Raises NotFound."""
         return self._object(f"/v2/apps{_path(id)}/versions/{quote(version)}")
 
-    def group(self, id: str) -> Json:
+    def group(self, id: str) -> Spec:
         """Raises NotFound."""
         return self._object(f"/v2/groups{_path(id)}")
 
-    def pods(self) -> list[Json]:
-        """The status of each pod, with its definition as `spec`."""
+    def pods(self) -> list[ShownSpec]:
         try:
-            return self._objects("/v2/pods/::status")
+            return [self._shown(PodAnswer, status) for status in self._array("/v2/pods/::status")]
         except NotFound:  # a Marathon without pods
             return []
 
-    def pod(self, id: str) -> Json:
-        """The status of a pod, with its definition as `spec`. Raises NotFound."""
-        return self._object(f"/v2/pods{_path(id)}::status")
+    def pod(self, id: str) -> ShownSpec:
+        """Raises NotFound."""
+        return self._shown(PodAnswer, self._object(f"/v2/pods{_path(id)}::status"))
 
     def pod_versions(self, id: str) -> list[str]:
         """The versions of a pod, the newest first."""
-        return sorted(map(str, self._json(self._ask("GET", f"/v2/pods{_path(id)}::versions"))), reverse=True)
+        return sorted(self._get(list[str], f"/v2/pods{_path(id)}::versions"), reverse=True)
 
-    def pod_at(self, id: str, version: str) -> Json:
+    def pod_at(self, id: str, version: str) -> Spec:
         """The definition of a pod in an earlier version. Raises NotFound."""
         return self._object(f"/v2/pods{_path(id)}::versions/{quote(version)}")
 
-    def history(self, id: str) -> list[Json]:
+    def history(self, id: str) -> list[Verbatim[EventAnswer]]:
         """The recent events of an app or a pod, the oldest first. Empty if this Marathon keeps none."""
         try:
-            events = self._object("/v2/history", {"id": id}).get("events") or []
+            documents = self._listed("/v2/history", "events", {"id": id})
         except NotFound:
             return []
-        return [each for each in events if isinstance(each, dict) and each.get("id") == id]
+        events = (Verbatim(decoded(document, EventAnswer, self.url), document) for document in documents)
+        return [event for event in events if event.answer.id == id]
 
-    def log_sources(self, id: str) -> list[Json] | None:
+    def log_sources(self, id: str) -> list[LogSourceAnswer] | None:
         """The present tasks, then the ended ones from the newest. None if Marathon serves no logs of this id."""
         try:
-            sources: list[Json] | None = self._object("/v2/logs/sources", {"id": id}).get("sources")
+            return decoded(self._listed("/v2/logs/sources", "sources", {"id": id}), list[LogSourceAnswer], self.url)
         except NotFound:
             return None
-        return sources
+
+    def log_part(self, id: str, task: str, file: str, **position: int) -> LogPart:
+        """A part of a task's `stdout` or `stderr`: the `tail` of so many lines, or what follows an `offset`."""
+        return self._get(LogPart, "/v2/logs", {"id": id, "instance": task, "file": file, **position})
 
     def log(self, id: str, task: str, file: str, **position: int) -> Json:
-        """A part of a task's `stdout` or `stderr`: the `tail` of so many lines, or what follows an `offset`."""
         return self._object("/v2/logs", {"id": id, "instance": task, "file": file, **position})
 
-    def deployments(self) -> list[Json]:
-        return self._objects("/v2/deployments")
+    def deployments(self) -> list[DeploymentAnswer]:
+        return decoded(self._array("/v2/deployments"), list[DeploymentAnswer], self.url)
 
-    def ingress(self, id: str) -> Json | None:
-        """The routes and the problems of an app; None if this Marathon has no routes."""
+    def queue(self) -> list[QueueAnswer]:
+        return [item.answer for item in self.queue_verbatim()]
+
+    def queue_verbatim(self) -> list[Verbatim[QueueAnswer]]:
+        items = self._listed("/v2/queue", "queue", {"embed": "diagnosis"})
+        return [Verbatim(decoded(item, QueueAnswer, self.url), item) for item in items]
+
+    def overview(self, id: str) -> AppOverview | None:
+        """None from Apache's Marathon and our releases before 0.4."""
+        return self._get_if_served(AppOverview, "/v2/overview", id)
+
+    def routes(self, id: str) -> RoutesAnswer | None:
+        """None if this Marathon knows of no ingress."""
+        return self._get_if_served(RoutesAnswer, "/v2/ingress", id)
+
+    def names(self, id: str) -> NameListAnswer | None:
+        """None if this Marathon has no names."""
+        return self._get_if_served(NameListAnswer, "/v2/names", id)
+
+    def verdict(self, change: verdict.Change) -> verdict.Verdict | None:
+        """What Marathon would do with a change. None from Apache's Marathon and our releases before 0.4."""
         try:
-            return self._object("/v2/ingress", {"id": id})
-        except NotFound:
+            answer = self._ask("POST", verdict.PATH, msgspec.to_builtins(change), is_repeatable=True)
+        except (NotFound, NoSuchMethod, Forbidden):  # to those releases, an unknown route needs an admin
             return None
+        return decoded(self._json(answer), verdict.Verdict, self.url)
 
-    def names(self, id: str) -> Json | None:
-        """The names, VIPs and problems of an app; None if this Marathon has no names."""
-        try:
-            return self._object("/v2/names", {"id": id})
-        except NotFound:
-            return None
-
-    def queue(self) -> list[Json]:
-        found = self._object("/v2/queue", {"embed": "diagnosis"}).get("queue") or []
-        return [each for each in found if isinstance(each, dict)]
-
-    def create(self, definition: Json, *, force: bool = False) -> Deployment:
+    def create(self, definition: Spec, *, force: bool = False) -> Deployment:
         """Raises Exists."""
         return self._change("POST", "/v2/apps", definition, {"force": force})
 
-    def update(self, id: str, definition: Json, *, force: bool = False, whole: bool = False) -> Deployment:
+    def update(self, id: str, definition: Spec, *, force: bool = False, whole: bool = False) -> Deployment:
         """`whole` resets fields that the definition omits to their defaults. Otherwise they stay."""
         query = {"force": force, "partialUpdate": not whole}
         return self._change("PUT", f"/v2/apps{_path(id)}", {**definition, "id": id}, query)
 
-    def replace_apps(self, definitions: Sequence[Json], *, force: bool = False) -> Deployment:
+    def replace_apps(self, definitions: Sequence[Spec], *, force: bool = False) -> Deployment:
         """Create or replace apps in one deployment. If Marathon refuses one, it changes none."""
         return self._change("PUT", "/v2/apps", list(definitions), {"force": force, "partialUpdate": False})
 
@@ -192,7 +225,7 @@ class MarathonClient:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
         self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, _query({"scale": scale, "force": force}))
 
-    def create_pod(self, definition: Json, *, force: bool = False) -> Deployment:
+    def create_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
         """Raises Exists."""
         return self._change("POST", "/v2/pods", definition, {"force": force})
 
@@ -203,16 +236,12 @@ class MarathonClient:
         """Kill an instance of a pod. It keeps its reservations, and is started again."""
         self._ask("DELETE", f"/v2/pods{_path(id)}::instances/{quote(instance)}")
 
-    def update_pod(self, definition: Json, *, force: bool = False) -> Deployment:
+    def update_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
         return self._change("PUT", f"/v2/pods{_path(definition['id'])}", definition, {"force": force})
 
     def remove_pod_instances(self, id: str, instances: Sequence[str]) -> None:
         """Kill and forget instances of a pod, with their reservations. New ones replace them."""
         self._ask("DELETE", f"/v2/pods{_path(id)}::instances", list(instances), {"wipe": "true"})
-
-    def create_group(self, definition: Json, *, force: bool = False) -> Deployment:
-        """Creates no pods: a group takes none. Raises Exists."""
-        return self._change("POST", "/v2/groups", _without_pods(definition), {"force": force})
 
     def set_dependencies(self, group: str, dependencies: Sequence[str], *, force: bool = False) -> Deployment:
         """Creates the group if it is missing. Its apps and groups stay."""
@@ -222,21 +251,8 @@ class MarathonClient:
     def destroy_group(self, id: str, *, force: bool = False) -> Deployment:
         return self._change("DELETE", f"/v2/groups{_path(id)}", None, {"force": force})
 
-    def secrets(self) -> list[Json]:
-        """The secrets that the login may use, without their values. Raises NotFound if this Marathon has no store."""
-        return [each for each in self._object("/v2/secrets").get("secrets") or () if isinstance(each, dict)]
-
-    def set_secret(self, name: str, value: bytes, *, force: bool = False) -> Json:
-        """Returns the secret as `secrets` lists it."""
-        body = {"base64": base64.b64encode(value).decode()}
-        secret: Json = self._json(self._ask("PUT", f"/v2/secrets{_path(name)}", body, _query({"force": force})))
-        return secret
-
-    def remove_secret(self, name: str, *, force: bool = False) -> None:
-        self._ask("DELETE", f"/v2/secrets{_path(name)}", query=_query({"force": force}))
-
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
-        """The JSON of any other request."""
+        """The JSON of any other request, for the clients that build on this one."""
         return self._json(self._ask(method, path, body, query))
 
     def close(self) -> None:
@@ -245,24 +261,33 @@ class MarathonClient:
 
     def _change(self, method: str, path: str, body: object, flags: Mapping[str, bool]) -> Deployment:
         answer = self._ask(method, path, body, _query(flags))
-        found = self._json(answer) if answer.body else {}
-        if not isinstance(found, dict):
-            raise MarathonError(f"answered {method} {path} with something other than an object", where=self.url)
-        deployments = found.get("deployments") or [{}]
-        id = found.get("deploymentId") or answer.headers.get("marathon-deployment-id") or deployments[0].get("id", "")
-        return Deployment(str(id), str(found.get("version", "")))
+        begun = decoded(self._json(answer) if answer.body else {}, _Begun, self.url)
+        listed = begun.deployments[0].id if begun.deployments else ""
+        return Deployment(begun.deployment_id or answer.headers.get("marathon-deployment-id") or listed, begun.version)
+
+    def _get(self, kind: type[Struct], path: str, query: Mapping[str, Any] | None = None) -> Struct:
+        return decoded(self._json(self._ask("GET", path, query=query)), kind, self.url)
+
+    def _get_if_served(self, kind: type[Struct], path: str, id: str) -> Struct | None:
+        try:
+            return self._get(kind, path, {"id": id})
+        except (NotFound, Forbidden):  # to our earlier releases, an unknown route needs an admin
+            return None
 
     def _object(self, path: str, query: Mapping[str, Any] | None = None) -> Json:
-        found = self._json(self._ask("GET", path, query=query))
-        if not isinstance(found, dict):
-            raise MarathonError(
-                f"answered {path} with something other than an object: is it a Marathon?", where=self.url
-            )
-        return found
+        return self._get(Json, path, query)
 
-    def _objects(self, path: str) -> list[Json]:
-        found = self._json(self._ask("GET", path))
-        return [each for each in found if isinstance(each, dict)] if isinstance(found, list) else []
+    def _listed(self, path: str, field: str, query: Mapping[str, Any] | None = None) -> list[Any]:
+        """The list in a field of the answer."""
+        return decoded(self._object(path, query).get(field) or [], list[Any], self.url)
+
+    def _array(self, path: str) -> list[Any]:
+        answer = self.request("GET", path)
+        return answer if isinstance(answer, list) else []
+
+    def _shown(self, kind: type[AppAnswer | PodAnswer], document: Any) -> ShownSpec:
+        answer: AppAnswer | PodAnswer = decoded(document, kind, self.url)
+        return ShownSpec(answer, document)
 
     def _json(self, answer: HttpAnswer) -> Any:
         try:
@@ -272,7 +297,15 @@ class MarathonClient:
                 "answered with something other than JSON", where=self.url, fix="is it a Marathon? Check --marathon"
             ) from None
 
-    def _ask(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> HttpAnswer:
+    def _ask(
+        self,
+        method: str,
+        path: str,
+        body: object = None,
+        query: Mapping[str, Any] | None = None,
+        *,
+        is_repeatable: bool = False,
+    ) -> HttpAnswer:
         """The answer of the first server that gives one. This server is asked first from then on.
 
         If the connection breaks during a change, the change may have been made, so it is not sent to another server.
@@ -283,7 +316,7 @@ class MarathonClient:
                 answer = server.request(method, path, body, query=query)
             except TransportError as error:
                 failed = failed or error
-                if method != "GET" and error.cause == "connection-lost":
+                if method != "GET" and not is_repeatable and error.cause == "connection-lost":
                     break
                 continue
             problem = failure(answer, server.url, body, has_login=server.has_login) if answer.status >= 400 else None
@@ -302,13 +335,6 @@ class MarathonClient:
 def absolute(id: str) -> str:
     """An app's id with its leading slash."""
     return "/" + id.strip("/")
-
-
-def _without_pods(group: Json) -> Json:
-    own = {name: value for name, value in group.items() if name != "pods"}
-    if isinstance(own.get("groups"), list):
-        own["groups"] = [_without_pods(each) if isinstance(each, dict) else each for each in own["groups"]]
-    return own
 
 
 def _query(flags: Mapping[str, bool]) -> dict[str, str]:

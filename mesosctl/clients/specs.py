@@ -3,68 +3,96 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
+from mesosctl.clients.answers import QueueAnswer, ShownSpec, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
-from mesosctl.clients.state import AppState, Instance, pod_state, states
+from mesosctl.clients.state import AppState, Instance, states
 from mesosctl.definitions.added_fields import ADDED_FIELDS
 
 if TYPE_CHECKING:
     from mesosctl.definitions.files import Definition
 
-Json = dict[str, Any]
-
 RESTARTED = "MESOSCTL_RESTARTED_AT"
 """A label of pods. Marathon has no call that restarts a pod, but it replaces the instances if a label changes."""
+SUSPENDED = "MESOSCTL_SUSPENDED_BY"
+"""A label. It tells an app that has no instances because its first release failed from one that was scaled to 0."""
+OWN_LABELS = (RESTARTED, SUSPENDED)
 _SELECTOR_TERM = re.compile(r"((?:\\.|[^\s=!,\\])+)\s*(?:(==|!=)((?:\\.|[^,\\])+)|(in|notin)\s*\(([^)]*)\))?")
 
 
-def is_pod(spec: Json) -> bool:
+def is_pod(spec: Spec) -> bool:
     return "containers" in spec
 
 
-def has_volumes(spec: Json) -> bool:
+def has_volumes(spec: Spec) -> bool:
     """Whether it has persistent volumes, which Marathon releases when it is destroyed."""
     volumes = (spec if is_pod(spec) else spec.get("container") or {}).get("volumes")
-    return any("persistent" in each for each in volumes or ())
+    return any("persistent" in volume for volume in volumes or ())
 
 
-def instances_of(spec: Json, default: int = 1) -> int:
+def instances_of(spec: Spec, default: int = 1) -> int:
     count = ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances")
     return count if isinstance(count, int) else default
 
 
-def with_instances(spec: Json, count: int) -> Json:
+def with_instances(spec: Spec, count: int) -> Spec:
     if is_pod(spec):
         return {**spec, "scaling": {"kind": "fixed", **(spec.get("scaling") or {}), "instances": count}}
     return {**spec, "instances": count}
 
 
-def definition_of(spec: Json) -> Json:
+def definition_of(spec: Spec) -> Spec:
     """The definition without what Marathon adds when it shows one."""
     return {name: value for name, value in spec.items() if name not in ADDED_FIELDS or name == "id"}
 
 
-def replacement(present: Json, spec: Json) -> Json:
+def stated_instances(spec: Spec) -> int | None:
+    """The number of instances that a definition asks for, if it says."""
+    count: int | None = ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances")
+    return count
+
+
+def labels_of(spec: Spec) -> dict[str, str]:
+    labels = spec.get("labels")
+    return labels if isinstance(labels, dict) else {}
+
+
+def without_labels(spec: Spec, *names: str) -> Spec:
+    if labels_of(spec).keys().isdisjoint(names):
+        return spec
+    return {**spec, "labels": {name: value for name, value in labels_of(spec).items() if name not in names}}
+
+
+def suspended_by_rollback(spec: Spec) -> Spec:
+    """The definition without instances, marked so that the next release resumes it."""
+    return {**with_instances(spec, 0), "labels": {**labels_of(spec), SUSPENDED: "rollback"}}
+
+
+def is_suspended_by_rollback(spec: Spec) -> bool:
+    return SUSPENDED in labels_of(spec) and instances_of(spec) == 0
+
+
+def replacement(present: Spec, spec: Spec) -> Spec:
     """A definition that replaces another one, with what it inherits: the number of instances unless it has one, the
-    role that later Marathons assign, and the time of a pod's last restart."""
-    spec = definition_of(spec)
-    if ((spec.get("scaling") or {}) if is_pod(spec) else spec).get("instances") is None:
-        spec = with_instances(spec, instances_of(present))
+    role that later Marathons assign, and our own labels, whose removal would restart it.
+
+    What a rollback has suspended is resumed.
+    """
+    spec = without_labels(definition_of(spec), *OWN_LABELS)
+    resumes = is_suspended_by_rollback(present)
+    if stated_instances(spec) is None:
+        spec = with_instances(spec, 1 if resumes else instances_of(present))
     if "role" in present:
         spec = {"role": present["role"], **spec}
-    if is_pod(spec):
-        labels = {name: value for name, value in (spec.get("labels") or {}).items() if name != RESTARTED}
-        if restarted := (present.get("labels") or {}).get(RESTARTED):
-            labels[RESTARTED] = restarted
-        spec = {**spec, "labels": labels}
-    return spec
+    inherited = {name: value for name, value in labels_of(present).items() if name in OWN_LABELS and not resumes}
+    return {**spec, "labels": {**labels_of(spec), **inherited}} if inherited else spec
 
 
-def members(group: Json) -> list[Definition]:
+def members(group: Spec) -> list[Definition]:
     """A group as Marathon shows it, and all apps, pods and groups in it."""
     from mesosctl.definitions.files import Definition, named
 
@@ -79,15 +107,15 @@ def has_labels(labels: Mapping[str, str], selector: str) -> bool:
 
     for name, comparison, value, membership, values in _SELECTOR_TERM.findall(selector):
         own = labels.get(plain(name))
-        choices = [plain(each) for each in ([value] if comparison else values.split(","))]
+        choices = [plain(choice) for choice in ([value] if comparison else values.split(","))]
         operator = comparison or membership
         if own is None or (operator and (own in choices) != (operator in ("==", "in"))):
             return False
     return True
 
 
-def shown(marathon: MarathonClient, id: str) -> Json:
-    """An app as Marathon shows it, or the status of a pod with its definition as `spec`. Raises NotFound."""
+def shown(marathon: MarathonClient, id: str) -> ShownSpec:
+    """An app or a pod. Raises NotFound."""
     try:
         return marathon.app(id)
     except NotFound as no_app:
@@ -97,50 +125,52 @@ def shown(marathon: MarathonClient, id: str) -> Json:
             raise no_app from None
 
 
-def current(marathon: MarathonClient, id: str) -> Json:
-    """An app as Marathon shows it, or the definition of a pod. Raises NotFound."""
-    document = shown(marathon, id)
-    spec: Json = document.get("spec", document)
-    return spec
+def current(marathon: MarathonClient, id: str) -> Spec:
+    """The definition of an app or a pod. Raises NotFound."""
+    return shown(marathon, id).spec
 
 
-def state_of(marathon: MarathonClient, document: Json, queue: list[Json]) -> AppState:
-    """The state of what `shown` has returned."""
-    if "spec" in document:
-        return pod_state(document, queue, marathon.deployments())
-    return states([document], queue)[str(document["id"])]
+def state_of(marathon: MarathonClient, spec: ShownSpec, queue: Sequence[QueueAnswer] = ()) -> AppState:
+    return states([spec], queue, marathon.deployments() if spec.kind == "pod" else ())[spec.id]
 
 
-def versions(marathon: MarathonClient, spec: Json) -> list[str]:
+def versions(marathon: MarathonClient, spec: Spec) -> list[str]:
     """The versions that Marathon has kept, the newest first."""
     return (marathon.pod_versions if is_pod(spec) else marathon.versions)(spec["id"])
 
 
-def at_version(marathon: MarathonClient, spec: Json, version: str) -> Json:
+def at_version(marathon: MarathonClient, spec: Spec, version: str) -> Spec:
     """Raises NotFound."""
     return (marathon.pod_at if is_pod(spec) else marathon.app_at)(spec["id"], version)
 
 
-def update(marathon: MarathonClient, spec: Json, fields: Json, *, force: bool, whole: bool = False) -> Deployment:
+def update(marathon: MarathonClient, spec: Spec, fields: Spec, *, force: bool, whole: bool = False) -> Deployment:
     """Set fields. `whole` resets all others to their defaults."""
     if is_pod(spec):
         return marathon.update_pod({**({} if whole else definition_of(spec)), **fields, "id": spec["id"]}, force=force)
     return marathon.update(spec["id"], fields, force=force, whole=whole)
 
 
-def scale(marathon: MarathonClient, spec: Json, count: int, *, force: bool) -> Deployment:
+def scaled(spec: Spec, count: int) -> Spec:
+    """The fields that `update` needs to set the number of instances."""
     fields = with_instances(definition_of(spec) if is_pod(spec) else {}, count)
-    return update(marathon, spec, fields, force=force)
+    if SUSPENDED in labels_of(spec) and 0 in (count, instances_of(spec)):  # then its removal restarts nothing
+        fields["labels"] = without_labels(spec, SUSPENDED)["labels"]
+    return fields
 
 
-def restart(marathon: MarathonClient, spec: Json, *, force: bool) -> Deployment:
-    if not is_pod(spec):
-        return marathon.restart(spec["id"], force=force)
-    labels = {**(spec.get("labels") or {}), RESTARTED: datetime.now(UTC).isoformat(timespec="milliseconds")}
-    return update(marathon, spec, {"labels": labels}, force=force)
+def restarted_pod(spec: Spec) -> Spec:
+    now = datetime.now(UTC).isoformat(timespec="milliseconds")
+    return {**definition_of(spec), "labels": {**labels_of(spec), RESTARTED: now}}
 
 
-def destroy(marathon: MarathonClient, spec: Json, *, force: bool) -> Deployment:
+def restart(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
+    if is_pod(spec):
+        return marathon.update_pod(restarted_pod(spec), force=force)
+    return marathon.restart(spec["id"], force=force)
+
+
+def destroy(marathon: MarathonClient, spec: Spec, *, force: bool) -> Deployment:
     return (marathon.destroy_pod if is_pod(spec) else marathon.destroy)(spec["id"], force=force)
 
 

@@ -1,24 +1,30 @@
-"""The state of apps and pods, from Marathon's JSON: instances and addresses, why one is waiting, the last failure.
+"""The state of apps and pods, from Marathon's answers: instances and addresses, why one is waiting, the last failure.
 
 Status and cause are Marathon's `diagnosis`. They are derived here only for Marathons that have none.
 """
 
 from __future__ import annotations
 
+import math
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
-from typing import Any
 
-from mesosctl.app_diagnosis import AppDiagnosis, app_diagnosis
+from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec
 from mesosctl.errors import UsageError
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.marathon_model.answers.status import (
+    AppAnswer,
+    AppTask,
+    LastTaskFailure,
+    PodAnswer,
+    PodInstanceState,
+    PodTermination,
+)
 from mesosctl.text import plural
 
-Json = dict[str, Any]
-
-EMBED = ("tasks", "counts", "deployments", "lastTaskFailure", "diagnosis")
-"""What `states` needs of each app."""
 WORDS = {
     "UnfulfilledRole": "the offers are for other roles",
     "UnfulfilledConstraint": "the constraints are not met",
@@ -56,25 +62,16 @@ class Waiting:
     offers: int
     """Number of offers that were considered."""
     reasons: tuple[Reason, ...]
-    diagnosis: AppDiagnosis | None = None
-
-    @property
-    def why(self) -> tuple[str, ...]:
-        """The reasons without numbers, which change constantly."""
-        if self.diagnosis and self.diagnosis.status == "waiting":
-            return (self.diagnosis.message,)
-        if self.delay:
-            return ("retried after a delay, because it failed",)
-        if not self.offers:
-            return ("no offers received yet",)
-        return tuple(reason.words for reason in self.reasons) or ("no offer matches yet",)
+    diagnosis: Diagnosis | None = None
 
     def __str__(self) -> str:
         if self.diagnosis and (self.diagnosis.status == "waiting" or (self.delay and self.diagnosis.message)):
             return self.diagnosis.message
-        if self.delay or not self.reasons:
-            return self.why[0].replace("a delay", f"another {self.delay:.0f} s")
-        return ", ".join(map(str, self.reasons))
+        if self.delay:
+            return f"retried after another {self.delay:.0f} s, because it failed"
+        if self.reasons:
+            return ", ".join(map(str, self.reasons))
+        return "no offer matches yet" if self.offers else "no offers received yet"
 
 
 @frozen()
@@ -82,15 +79,15 @@ class Instance:
     task: str
     state: str
     host: str
-    ports: tuple[int, ...]
-    agent: str
+    ports: tuple[int, ...] = ()
+    agent: str = ""
     """The agent's id."""
-    healthy: bool | None
+    healthy: bool | None = None
     """None without health checks, or before their first result."""
-    outdated: bool
+    outdated: bool = False
     """Whether the instance has an older configuration."""
-    since: str
-    version: str
+    since: str = ""
+    version: str = ""
     containers: tuple[str, ...] = ()
     """The ids of a pod's tasks; `task` is then the id of the instance."""
 
@@ -106,8 +103,8 @@ class Instance:
     @property
     def short(self) -> str:
         """A short name: the beginning of the instance's UUID."""
-        found = re.search(r"(?:instance-|\.)([0-9a-f]{8})-", self.task)
-        return found[1] if found else self.task
+        match = re.search(r"(?:instance-|\.)([0-9a-f]{8})-", self.task)
+        return match[1] if match else self.task
 
     @property
     def addresses(self) -> tuple[str, ...]:
@@ -115,7 +112,7 @@ class Instance:
         return tuple(f"{host}:{port}" for port in self.ports)
 
 
-@frozen()
+@frozen(kw_only=True)
 class TaskFailure:
     """The last failure of a task."""
 
@@ -144,7 +141,7 @@ class TaskFailure:
     @property
     def instance(self) -> Instance:
         """The instance that failed."""
-        return Instance(self.task, self.state, self.host, (), self.agent, None, False, self.at, "")
+        return Instance(task=self.task, state=self.state, host=self.host, agent=self.agent, since=self.at)
 
 
 @frozen()
@@ -156,7 +153,7 @@ class CrashLoop:
     last: TaskFailure
 
 
-@frozen()
+@frozen(kw_only=True)
 class AppState:
     """The state of an app or a pod."""
 
@@ -169,28 +166,39 @@ class AppState:
     deployments: tuple[str, ...]
     waiting: Waiting | None
     failure: TaskFailure | None
-    diagnosis: AppDiagnosis | None = None
+    diagnosis: Diagnosis | None = None
     crash_loop: CrashLoop | None = None
     warming_up: bool = False
     """Whether an instance has yet to pass its readiness check."""
-    waits_for: str = ""
-    """What its deployment waits for, according to Marathon: `health-check`, `other-apps` …"""
-    progress: str = ""
-    """The same for people."""
+
+    @property
+    def waits_for(self) -> str:
+        """What its deployment waits for according to Marathon, a `WaitsFor`."""
+        return self.diagnosis.deploying.waits_for if self.diagnosis and self.diagnosis.deploying else ""
+
+    @property
+    def progress(self) -> str:
+        """The same for people."""
+        return self.diagnosis.deploying.reason if self.diagnosis and self.diagnosis.deploying else ""
+
+    def required_urls(self, state: UrlState) -> list[AppUrl]:
+        """Those in this state that its labels ask for."""
+        urls = self.diagnosis.urls if self.diagnosis else ()
+        return [url for url in urls if url.required and url.state == state]
 
     def instance(self, name: str) -> Instance:
         """The one instance on this host, or whose id contains this text. Raises UsageError."""
-        matches = [each for each in self.instances if name == each.host]
-        matches = matches or [each for each in self.instances if any(name in task for task in each.tasks)]
+        matches = [instance for instance in self.instances if name == instance.host]
+        matches = matches or [instance for instance in self.instances if any(name in task for task in instance.tasks)]
         if len(matches) != 1:
             what = f"{len(matches)} instances of {self.id} match" if matches else f"{self.id} has no instance"
-            choices = ", ".join(f"{each.short} on {each.host}" for each in (matches or self.instances)[:10])
+            choices = ", ".join(f"{instance.short} on {instance.host}" for instance in (matches or self.instances)[:10])
             raise UsageError(f"{what} {name}", fix=f"choose one of: {choices}" if choices else None)
         return matches[0]
 
     def count(self, state: str) -> int:
         """Instances of the present configuration in a state."""
-        return sum(each.state == state and not each.outdated for each in self.instances)
+        return sum(instance.state == state and not instance.outdated for instance in self.instances)
 
     @property
     def running(self) -> int:
@@ -202,15 +210,15 @@ class AppState:
 
     @property
     def healthy(self) -> int:
-        return sum(each.healthy is True and not each.outdated for each in self.instances)
+        return sum(instance.healthy is True and not instance.outdated for instance in self.instances)
 
     @property
     def unhealthy(self) -> int:
-        return sum(each.healthy is False and not each.outdated for each in self.instances)
+        return sum(instance.healthy is False and not instance.outdated for instance in self.instances)
 
     @property
     def outdated(self) -> int:
-        return sum(each.outdated for each in self.instances)
+        return sum(instance.outdated for instance in self.instances)
 
     @property
     def ready(self) -> bool:
@@ -243,8 +251,8 @@ class AppState:
     @property
     def addresses(self) -> tuple[str, ...]:
         """Addresses of the running instances."""
-        running = (each for each in self.instances if each.state == "TASK_RUNNING")
-        return tuple(address for each in running for address in each.addresses)
+        running = (instance for instance in self.instances if instance.state == "TASK_RUNNING")
+        return tuple(address for instance in running for address in instance.addresses)
 
     @property
     def summary(self) -> str:
@@ -260,165 +268,166 @@ class AppState:
         return ", ".join(parts)
 
 
-def states(apps: Iterable[Json], queue: Iterable[Json]) -> dict[str, AppState]:
-    """The state of apps by id, from `/v2/apps?embed=apps.tasks…` and `/v2/queue`."""
-    items = {str((item.get("app") or {}).get("id")): item for item in queue}
-    return {str(app["id"]): _state(app, items.get(str(app["id"]))) for app in apps if "id" in app}
+def states(
+    shown: Iterable[ShownSpec], queue: Iterable[QueueAnswer] = (), deployments: Sequence[DeploymentAnswer] = ()
+) -> dict[str, AppState]:
+    """The state of apps and pods, by id. Only pods need the `deployments`."""
+    queued = {item.id: _waiting(item) for item in queue}
+    return {
+        spec.id: _pod_state(spec, spec.answer, queued.get(spec.id), deployments)
+        if isinstance(spec.answer, PodAnswer)
+        else _app_state(spec.answer, queued.get(spec.id))
+        for spec in shown
+    }
 
 
-def pod_state(status: Json, queue: Iterable[Json], deployments: Iterable[Json]) -> AppState:
-    """The state of a pod, from `/v2/pods/ID::status`, `/v2/queue` and `/v2/deployments`."""
-    id, spec, diagnosis = str(status["id"]), status["spec"], status.get("diagnosis") or {}
-    checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
-    launched = [each for each in status.get("instances") or () if each.get("containers")]
-    # A pod does not say which of its versions only scaled it, so the oldest instances are taken for the outdated ones.
-    launched.sort(key=lambda each: (str(each.get("specReference")), str(each.get("statusSince"))))
-    old = (diagnosis.get("instances") or {}).get("old", 0)
-    crash_loop = _crash_loop(diagnosis)
-    return AppState(
-        id=id,
-        wanted=int((spec.get("scaling") or {}).get("instances", 1)),
-        instances=tuple(_pod_instance(each, checked, number < old) for number, each in enumerate(launched)),
-        checked=checked,
-        version=str(spec.get("version", "")),
-        deployments=tuple(str(each.get("id")) for each in deployments if id in (each.get("affectedPods") or ())),
-        waiting=waiting(queue, id),
-        failure=crash_loop.last if crash_loop else _termination(status.get("terminationHistory") or []),
-        diagnosis=app_diagnosis(diagnosis),
-        crash_loop=crash_loop,
-        **_progress(diagnosis),
-    )
-
-
-def waiting(queue: Iterable[Json], id: str) -> Waiting | None:
+def waiting(queue: Iterable[QueueAnswer], id: str) -> Waiting | None:
     """The instances of an app or a pod that wait in `/v2/queue`, None if there are none."""
-    items = (item for item in queue if (item.get("app") or item.get("pod") or {}).get("id") == id)
-    return next(map(_waiting, items), None)
+    return next((_waiting(item) for item in queue if item.id == id), None)
 
 
-def _state(app: Json, item: Json | None) -> AppState:
-    info = app.get("versionInfo") or {}
-    changed = str(info.get("lastConfigChangeAt") or "")
-    there = (task for task in app.get("tasks") or () if not _suspended(task))
-    tasks = sorted(there, key=lambda task: str(task.get("stagedAt", "")))
-    crash_loop, failure = _crash_loop(app.get("diagnosis") or {}), _failure(app.get("lastTaskFailure"))
+def _app_state(app: AppAnswer, queued: Waiting | None) -> AppState:
+    configured_at = app.version_info.last_config_change_at if app.version_info else ""
+    tasks = sorted((task for task in app.tasks if not _is_only_reserved(task)), key=lambda task: task.staged_at or "")
+    crash_loop = _crash_loop(app.diagnosis)
+    failure = _failure(app.last_task_failure) if app.last_task_failure else None
     if crash_loop and (not failure or (failure.task != crash_loop.last.task and failure.at < crash_loop.last.at)):
         failure = crash_loop.last  # a task that exits with 0 is not a `lastTaskFailure`
     return AppState(
-        id=str(app["id"]),
-        wanted=int(app.get("instances", 1)),
-        instances=tuple(_instance(task, changed) for task in tasks),
-        checked=bool(app.get("healthChecks")),
-        version=str(app.get("version", "")),
-        deployments=tuple(str(each.get("id")) for each in app.get("deployments") or ()),
-        waiting=_waiting(item) if item else None,
+        id=app.id,
+        wanted=app.instances,
+        instances=tuple(_app_instance(task, configured_at) for task in tasks),
+        checked=bool(app.health_checks),
+        version=app.version,
+        deployments=tuple(deployment.id for deployment in app.deployments),
+        waiting=queued,
         failure=failure,
-        diagnosis=app_diagnosis(app.get("diagnosis")),
+        diagnosis=app.diagnosis,
         crash_loop=crash_loop,
-        warming_up=not all(each.get("ready") for each in app.get("readinessCheckResults") or ()),
-        **_progress(app.get("diagnosis") or {}),
+        warming_up=not all(result.ready for result in app.readiness_check_results),
     )
 
 
-def _suspended(task: Json) -> bool:
+def _pod_state(
+    shown: ShownSpec, pod: PodAnswer, queued: Waiting | None, deployments: Sequence[DeploymentAnswer]
+) -> AppState:
+    spec = shown.spec
+    checked = any(container.get("healthCheck") for container in spec.get("containers") or ())
+    # A pod does not say which of its versions only scaled it, so the oldest instances are taken for the outdated ones.
+    launched = [instance for instance in pod.instances if instance.containers]
+    launched.sort(key=lambda instance: (instance.spec_reference, instance.status_since))
+    old = pod.diagnosis.instances.old if pod.diagnosis else 0
+    crash_loop = _crash_loop(pod.diagnosis)
+    return AppState(
+        id=pod.id,
+        wanted=int((spec.get("scaling") or {}).get("instances", 1)),
+        instances=tuple(
+            _pod_instance(instance, checked=checked, outdated=number < old) for number, instance in enumerate(launched)
+        ),
+        checked=checked,
+        version=str(spec.get("version", "")),
+        deployments=tuple(deployment.id for deployment in deployments if pod.id in deployment.affected_pods),
+        waiting=queued,
+        failure=crash_loop.last if crash_loop else _termination(pod.termination_history),
+        diagnosis=pod.diagnosis,
+        crash_loop=crash_loop,
+    )
+
+
+def _is_only_reserved(task: AppTask) -> bool:
     """Whether only the volumes of an instance are left; Marathon lists these as well."""
-    return bool(task.get("localVolumes")) and not task.get("stagedAt") and not task.get("startedAt")
+    return bool(task.local_volumes) and not task.staged_at and not task.started_at
 
 
-def _instance(task: Json, changed: str) -> Instance:
-    results = task.get("healthCheckResults") or ()
-    version = str(task.get("version", ""))
+def _app_instance(task: AppTask, configured_at: str) -> Instance:
+    results = task.health_check_results
     return Instance(
-        task=str(task.get("id", "")),
-        state=str(task.get("state", "")),
-        host=str(task.get("host", "")),
-        ports=tuple(int(port) for port in task.get("ports") or ()),
-        agent=str(task.get("slaveId", "")),
-        healthy=all(result.get("alive") for result in results) if results else None,
-        outdated=bool(version and changed and version < changed),
-        since=str(task.get("startedAt") or task.get("stagedAt") or ""),
-        version=version,
+        task=task.id,
+        state=task.state,
+        host=task.host,
+        ports=task.ports,
+        agent=task.agent_id,
+        healthy=all(result and result.alive for result in results) if results else None,
+        outdated=bool(task.version) and task.version < configured_at,
+        since=task.started_at or task.staged_at or "",
+        version=task.version,
     )
 
 
-def _pod_instance(instance: Json, checked: bool, outdated: bool) -> Instance:
-    containers = instance["containers"]
-    conditions = (condition for each in containers for condition in each.get("conditions") or ())
-    is_sick = any(each.get("name") == "healthy" and each.get("value") == "false" for each in conditions)
+def _pod_instance(instance: PodInstanceState, *, checked: bool, outdated: bool) -> Instance:
     # A container that has finished, such as one that prepares files, does not end its pod.
-    states = {str(each.get("status")) for each in containers} - {"TASK_FINISHED"} or {"TASK_FINISHED"}
-    endpoints = (endpoint for each in containers for endpoint in each.get("endpoints") or ())
+    task_states = {container.status for container in instance.containers} - {"TASK_FINISHED"} or {"TASK_FINISHED"}
+    endpoints = (endpoint for container in instance.containers for endpoint in container.endpoints)
     return Instance(
-        task=str(instance.get("id", "")),
-        state=min(states - {"TASK_RUNNING"}, default="TASK_RUNNING"),
-        host=str(instance.get("agentHostname", "")),
-        ports=tuple(int(each["allocatedHostPort"]) for each in endpoints if each.get("allocatedHostPort")),
-        agent=str(instance.get("agentId", "")),
-        healthy=False if is_sick else True if checked and instance.get("status") == "STABLE" else None,
+        task=instance.id,
+        state=min(task_states - {"TASK_RUNNING"}, default="TASK_RUNNING"),
+        host=instance.agent_hostname,
+        ports=tuple(endpoint.allocated_host_port for endpoint in endpoints if endpoint.allocated_host_port),
+        agent=instance.agent_id,
+        healthy=_pod_health(instance, checked=checked),
         outdated=outdated,
-        since=str(instance.get("statusSince", "")),
-        version=str(instance.get("specReference", "")).rpartition("/")[2],
-        containers=tuple(str(each.get("containerId", "")) for each in containers),
+        since=instance.status_since,
+        version=instance.spec_reference.rpartition("/")[2],
+        containers=tuple(container.task_id for container in instance.containers),
     )
 
 
-def _termination(history: list[Json]) -> TaskFailure | None:
+def _pod_health(instance: PodInstanceState, *, checked: bool) -> bool | None:
+    conditions = (condition for container in instance.containers for condition in container.conditions)
+    if any(condition.name == "healthy" and condition.value == "false" for condition in conditions):
+        return False
+    return True if checked and instance.status == "STABLE" else None
+
+
+def _termination(history: Sequence[PodTermination]) -> TaskFailure | None:
     """The last failure of a pod. It names neither the task nor the agent."""
     if not history:
         return None
-    last = max(history, key=lambda each: str(each.get("terminatedAt")))
-    instance, message, at = (str(last.get(name, "")) for name in ("instanceID", "message", "terminatedAt"))
-    return TaskFailure(instance, "TASK_FAILED", message, "", "", at)
+    last = max(history, key=lambda termination: termination.terminated_at)
+    return TaskFailure(
+        task=last.instance_id, state="TASK_FAILED", message=last.message, host="", agent="", at=last.terminated_at
+    )
 
 
-def _progress(diagnosis: Json) -> Json:
-    deploying = diagnosis.get("deploying") or {}
-    return {"waits_for": str(deploying.get("waitsFor", "")), "progress": str(deploying.get("reason", ""))}
-
-
-def _crash_loop(diagnosis: Json) -> CrashLoop | None:
-    if not (failing := diagnosis.get("failing")):
+def _crash_loop(diagnosis: Diagnosis | None) -> CrashLoop | None:
+    if not diagnosis or not (failing := diagnosis.failing):
         return None
-    task, error, host, agent, at = (str(failing.get(key, "")) for key in ("taskId", "error", "host", "agentId", "at"))
     last = TaskFailure(
-        task, "TASK_FINISHED" if failing.get("exitStatus") == 0 else "TASK_FAILED", error, host, agent, at
+        task=failing.task_id,
+        state="TASK_FINISHED" if failing.exit_status == 0 else "TASK_FAILED",
+        message=failing.error,
+        host=failing.host,
+        agent=failing.agent_id,
+        at=failing.at,
     )
-    average = -(-failing.get("crashes", 0) // max(failing.get("instances", 1), 1))  # the previous release says no more
-    return CrashLoop(failing.get("inARow", average), last)
+    average = math.ceil(failing.crashes / max(failing.instances, 1))  # for releases that do not count them
+    return CrashLoop(failing.in_a_row or average, last)
 
 
-def _waiting(item: Json) -> Waiting:
-    delay = item.get("delay") or {}
-    summary = item.get("processedOffersSummary") or {}
-    reasons = summary.get("rejectSummaryLastOffers") or summary.get("rejectSummaryLaunchAttempt") or ()
+def _waiting(item: QueueAnswer) -> Waiting:
+    offers = item.processed_offers_summary
+    reasons = offers.reject_summary_last_offers or offers.reject_summary_launch_attempt
     return Waiting(
-        count=int(item.get("count", 0)),
-        delay=0.0 if delay.get("overdue", True) else float(delay.get("timeLeftSeconds", 0)) or 1.0,
-        offers=int(summary.get("processedOffersCount", 0)),
-        reasons=tuple(_reason(each) for each in reasons if each.get("declined")),
-        diagnosis=app_diagnosis(item.get("diagnosis")),
+        count=item.count,
+        delay=0.0 if item.delay.overdue else item.delay.time_left_seconds or 1.0,
+        offers=offers.processed_offers_count,
+        reasons=tuple(_reason(reason) for reason in reasons if reason.declined),
+        diagnosis=item.diagnosis,
     )
 
 
-def _reason(told: Mapping[str, Any]) -> Reason:
-    name = str(told.get("reason", ""))
-    plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name).lower()
-    return Reason(WORDS.get(name, plain), int(told.get("declined", 0)), int(told.get("processed", 0)))
+def _reason(offers: DeclinedOffers) -> Reason:
+    plain = re.sub(r"(?<=[a-z])(?=[A-Z])", " ", offers.reason).lower()
+    return Reason(WORDS.get(offers.reason, plain), offers.declined, offers.processed)
 
 
-def _failure(told: Mapping[str, Any] | None) -> TaskFailure | None:
-    if not told:
-        return None
-    fields = {name: str(told.get(key) or "") for name, key in _FAILURE.items()}
-    return TaskFailure(**fields)
-
-
-_FAILURE = {
-    "task": "taskId",
-    "state": "state",
-    "message": "message",
-    "host": "host",
-    "agent": "slaveId",
-    "at": "timestamp",
-    "version": "version",
-}
+def _failure(last: LastTaskFailure) -> TaskFailure:
+    return TaskFailure(
+        task=last.task_id,
+        state=last.state,
+        message=last.message or "",
+        host=last.host or "",
+        agent=last.agent_id or "",
+        at=last.timestamp,
+        version=last.version,
+    )

@@ -14,13 +14,15 @@ import signal
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
-from typing import Any
+from typing import Any, NewType
 
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.transport.http import HttpServer
 
 Json = dict[str, Any]
+ContainerId = NewType("ContainerId", Json)
+"""As the agent gave it. It is only passed back."""
 Size = tuple[int, int]
 """Rows and columns."""
 Input = bytes | Size | None
@@ -73,7 +75,7 @@ def choose_task(id: str, instance: Instance, container: str | None, running: Cal
     return tasks[name], name
 
 
-def running_containers(agent_state: Json) -> dict[str, Json]:
+def running_containers(agent_state: Json) -> dict[str, ContainerId]:
     """The container id of each running task in an agent's `/state`."""
     containers = {}
     for framework in agent_state.get("frameworks") or ():
@@ -82,7 +84,8 @@ def running_containers(agent_state: Json) -> dict[str, Json]:
                 own = [(each.get("container_status") or {}).get("container_id") for each in task.get("statuses") or ()]
                 # The first status of a pod's task names its executor's container, whose user may be root.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
-                    containers[task["id"]] = next(filter(None, reversed(own)), {"value": executor["container"]})
+                    newest = next(filter(None, reversed(own)), {"value": executor["container"]})
+                    containers[task["id"]] = ContainerId(newest)
     return containers
 
 
@@ -93,7 +96,7 @@ class TaskAgent:
         self.connect = connect
         self.host = host
 
-    def containers(self) -> dict[str, Json]:
+    def containers(self) -> dict[str, ContainerId]:
         """See `running_containers`. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")
@@ -122,7 +125,7 @@ class TaskAgent:
 class TaskSession:
     """A command in a task's container. `feed` and `interrupt` may be called from other threads."""
 
-    def __init__(self, agent: TaskAgent, parent: Json) -> None:
+    def __init__(self, agent: TaskAgent, parent: ContainerId) -> None:
         self._agent = agent
         self._id = {"value": f"exec-{uuid.uuid4()}", "parent": parent}
         self._server = agent.connect()

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any
 
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import SCALARS, Agent
 from mesosctl.marathon_model import SINGLE_INSTANCE, Constraint
+from mesosctl.marathon_model.answers.status import AppAnswer, AppTask, PodAnswer, PodInstanceState
 
-Json = dict[str, Any]
 _ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
 """States of tasks, and of a pod's instances, that no longer serve."""
 
@@ -46,7 +46,7 @@ class Workload:
     """Why a further instance cannot take the place of one that runs, "" if it can."""
     actions: tuple[str, ...]
     """What deployments do to it at the moment, such as `ScaleApplication`; `Wait` if a later step concerns it."""
-    pod: Json | None = None
+    pod: Spec | None = None
     """The definition of a pod, which can only be changed as a whole."""
 
     def on(self, agent: Agent) -> list[Replica]:
@@ -69,12 +69,15 @@ def read(marathon: MarathonClient) -> dict[str, Workload]:
     """All apps and pods, by id."""
     actions: dict[str, tuple[str, ...]] = defaultdict(tuple)
     for deployment in marathon.deployments():
-        current = {each.get("app") or each.get("pod"): each["action"] for each in deployment.get("currentActions", ())}
-        for id in (*deployment.get("affectedApps", ()), *deployment.get("affectedPods", ())):
+        current = {action.target: action.action for action in deployment.current_actions}
+        for id in deployment.affected:
             actions[id] += (current.get(id, "Wait"),)
-    found = [_app(app, actions[app["id"]]) for app in marathon.apps(embed=("tasks", "readiness"))]
-    found += [_pod(status, actions[status["id"]]) for status in marathon.pods()]
-    return {each.id: each for each in found}
+    return {
+        shown.id: _app(shown.spec, shown.answer, actions[shown.id])
+        if isinstance(shown.answer, AppAnswer)
+        else _pod(shown.spec, shown.answer, actions[shown.id])
+        for shown in (*marathon.apps(embed=("tasks", "readiness")), *marathon.pods())
+    }
 
 
 def scale(marathon: MarathonClient, workload: Workload, instances: int) -> None:
@@ -96,14 +99,13 @@ def retire(marathon: MarathonClient, workload: Workload, ids: Sequence[str]) -> 
         scale(marathon, workload, workload.instances - len(ids))
 
 
-def _app(app: Json, actions: tuple[str, ...]) -> Workload:
-    unready = {each.get("taskId") for each in app.get("readinessCheckResults") or () if not each.get("ready")}
+def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
+    unready = {result.task_id for result in status.readiness_check_results if not result.ready}
 
-    def replica(task: Json) -> Replica:
-        passed = sum(bool(result and result.get("alive")) for result in task.get("healthCheckResults") or ())
-        healthy = passed >= len(app.get("healthChecks") or ())
-        ready = task.get("state") == "TASK_RUNNING" and healthy and task["id"] not in unready
-        return Replica(task["id"], task.get("slaveId", ""), task.get("host", ""), ready, task.get("state") in _ENDING)
+    def replica(task: AppTask) -> Replica:
+        passed = sum(bool(result and result.alive) for result in task.health_check_results)
+        ready = task.state == "TASK_RUNNING" and passed >= len(status.health_checks) and task.id not in unready
+        return Replica(task.id, task.agent_id, task.host, ready=ready, ending=task.state in _ENDING)
 
     volumes = (app.get("container") or {}).get("volumes") or ()
     pinned = ""
@@ -116,7 +118,7 @@ def _app(app: Json, actions: tuple[str, ...]) -> Workload:
     return Workload(
         id=app["id"],
         instances=app["instances"],
-        replicas=tuple(map(replica, app.get("tasks") or ())),
+        replicas=tuple(map(replica, status.tasks)),
         constraints=tuple(Constraint(*each) for each in app.get("constraints") or ()),
         needs={name: app.get(name) or 0 for name in SCALARS},
         pinned=pinned,
@@ -124,19 +126,18 @@ def _app(app: Json, actions: tuple[str, ...]) -> Workload:
     )
 
 
-def _pod(status: Json, actions: tuple[str, ...]) -> Workload:
-    pod = status["spec"]
+def _pod(pod: Spec, status: PodAnswer, actions: tuple[str, ...]) -> Workload:
     constraints = pod.get("scheduling", {}).get("placement", {}).get("constraints", ())
     parts = [pod.get("executorResources", {}), *(container["resources"] for container in pod["containers"])]
 
-    def replica(instance: Json) -> Replica:
-        agent, state = (instance.get("agentId", ""), instance.get("agentHostname", "")), instance.get("status")
-        return Replica(instance["id"], *agent, ready=state == "STABLE", ending=state in _ENDING)
+    def replica(instance: PodInstanceState) -> Replica:
+        ready, ending = instance.status == "STABLE", instance.status in _ENDING
+        return Replica(instance.id, instance.agent_id, instance.agent_hostname, ready=ready, ending=ending)
 
     return Workload(
-        id=status["id"],
+        id=status.id,
         instances=pod.get("scaling", {}).get("instances", 1),
-        replicas=tuple(replica(each) for each in status.get("instances", ()) if each.get("agentHostname")),
+        replicas=tuple(replica(instance) for instance in status.instances if instance.agent_hostname),
         constraints=tuple(Constraint(each["fieldName"], each["operator"], each.get("value")) for each in constraints),
         needs={name: sum(part.get(name, 0) for part in parts) for name in SCALARS},
         pinned="it has local volumes" if any(volume.get("persistent") for volume in pod.get("volumes", ())) else "",

@@ -123,7 +123,7 @@ class Watch:
         while not self._end.wait(0.5):
             try:
                 site = connect(inventory=str(self.cluster.inventory))
-                tasks = site.marathon.app(str(APP["id"]))["tasks"]
+                tasks = site.marathon.app(str(APP["id"])).document["tasks"]
             except (MesosctlError, OSError, yaml.YAMLError):
                 continue  # no leader for a moment, or a file that is being written
             self.tasks = {task["id"]: task for task in tasks if task["state"] == "TASK_RUNNING"}

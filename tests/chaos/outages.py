@@ -18,7 +18,7 @@ from typing import Any
 
 from mesosctl.cli.connection import connect
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.wait import look
+from mesosctl.inspection.apps.waiting import look
 from mesosctl.lab import Lab
 from tests.chaos.__main__ import End, hosts, on_signals
 from tests.chaos.steps import TROUBLE, say, step, until

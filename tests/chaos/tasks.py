@@ -90,7 +90,7 @@ class App:
         create(self._marathon, APP)
         until(
             f"{INSTANCES} tasks of {APP['id']} are healthy",
-            lambda: insist(lambda: self._marathon.app(APP["id"]))["tasksHealthy"] == INSTANCES,
+            lambda: insist(lambda: self._marathon.app(APP["id"]).document)["tasksHealthy"] == INSTANCES,
         )
         return self.look()
 
@@ -104,7 +104,7 @@ class App:
     def look(self) -> Tasks:
         known = {
             task["id"]: task["host"]
-            for task in insist(lambda: self._marathon.app(APP["id"]))["tasks"]
+            for task in insist(lambda: self._marathon.app(APP["id"]).document)["tasks"]
             if task["state"] == "TASK_RUNNING"
         }
         processes = [line.split()[-1] for line in self._on_agents("pgrep -af '^python3 -m http.server' || :")]
@@ -162,7 +162,7 @@ def seconds_to_run(marathon: MarathonClient, host: str | None, limit: float, eno
             if not taken:
                 marathon.create(probe)
                 taken = True
-            if marathon.app(PROBE["id"])["tasksRunning"]:
+            if marathon.app(PROBE["id"]).document["tasksRunning"]:
                 return time.monotonic() - since
         except (Exists, Locked):
             taken = True

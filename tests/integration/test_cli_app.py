@@ -40,6 +40,8 @@ class Cli:
         }
 
     def command(self, name: str, *arguments: str) -> list[str]:
+        if name in ("run", "update", "restart", "rollback") and "--stable" not in arguments:
+            arguments = (*arguments, "--stable", "0")
         return [sys.executable, "-m", "mesosctl", "app", name, *arguments, "--user", "ops:env:SECRET"]
 
     def __call__(
@@ -148,8 +150,9 @@ def test_several_apps_of_which_one_is_refused(cli: Cli) -> None:
     assert "/db has persistent volumes: that needs a Marathon with --mesos_role" in told
     assert [app["id"] for app in cli.get("/v2/apps")["apps"]] == ["/old"]
 
-    told = cli("run", "-", given=[sleeper("new"), sleeper("old/below")], code=ExitCode.FAILED)
-    assert "These were created before the error, and were kept: /new" in told
+    told = cli("run", "-", given=[sleeper("new"), sleeper("old/below")], code=ExitCode.REFUSED)
+    assert "/old is an app, and cannot become a group" in told
+    assert [app["id"] for app in cli.get("/v2/apps")["apps"]] == ["/old"]
 
 
 def test_an_export_is_checked_as_a_whole_and_can_be_run_twice(cli: Cli) -> None:
@@ -347,7 +350,7 @@ def test_over_ssh_from_an_inventory(cli: Cli, tmp_path: Path) -> None:
     (tmp_path / "far.json").write_text(json.dumps(sleeper("far", cmd="echo from afar; sleep 1000")))
     closed = Sshd(tmp_path / "closed", key, options="AllowTcpForwarding no")
     try:
-        done = app("run", str(tmp_path / "far.json"), "--via-ssh")
+        done = app("run", str(tmp_path / "far.json"), "--via-ssh", "--stable", "0")
         assert done.returncode == ExitCode.OK, done.stderr
         assert "/far is deployed" in done.stdout
         cli.marathon.until(lambda: "from afar\n" in app("logs", "far", "--via-ssh").stdout)

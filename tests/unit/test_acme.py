@@ -4,7 +4,6 @@ import asyncio
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -12,7 +11,6 @@ import pytest
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
 from mesosctl.inspection import work_causes
-from mesosctl.inspection.apps.ingress import published
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
 from mesosctl.runtime.ingress.acme import pem
@@ -302,14 +300,6 @@ def test_a_host_gets_its_peers_the_proxy_and_both_authorities(tmp_path, monkeypa
     assert settings.own_certificates == (), "the cluster's certificate is only the fallback"
     bundled = requirements.complete(cluster, requirements.named("debian:12", "x86_64"))
     assert set(bundled.components["Ingress"]) == {"haproxy", "dehydrated"}
-
-
-def test_app_commands_miss_a_certificate_only_for_names_that_are_not_ordered(tmp_path):
-    cluster = inventory("ingress: {domains: ['*.example'], acme: {accept_terms: true}}", tmp_path).cluster
-    answer = {"routes": [{"index": 0, "groups": ["external"], "hosts": [SHOP, "shop.test", "web"]}], "problems": {}}
-    app = published(SimpleNamespace(ingress=lambda id: answer), cluster, "/web")
-    assert [problem.partition(";")[0] for problem in app.problems] == ["no certificate has the name web"]
-    assert not app.trial, "the cluster's authority will not be the issuer"
 
 
 @pytest.mark.parametrize(("days_left", "is_renewed"), [(401, False), (399, True), (-1, True)])

@@ -12,17 +12,12 @@ import pytest
 from click.testing import CliRunner
 
 from mesosctl.cli.example import example
-from mesosctl.clients.errors import MarathonError
-from mesosctl.clients.marathon import MarathonClient
 from mesosctl.definitions.documents import documents
 from mesosctl.definitions.edit import changed, completed, is_assignment
-from mesosctl.definitions.files import Definition, load, named, of_command, read
+from mesosctl.definitions.files import load, named, of_command, read
 from mesosctl.errors import UsageError
-from mesosctl.inspection.apps import fields
-from mesosctl.inspection.apps.diff import check, diff, differences
+from mesosctl.inspection.apps.diff import diff, differences
 from mesosctl.marathon_model import app_json, parse_app
-from mesosctl.transport.http import HttpServer
-from tests.unit.app_server import serving
 
 GUIDE: dict[str, Any] = json.loads((Path(__file__).parents[2] / "examples/nginx.json").read_text())
 CHECKED = {
@@ -47,46 +42,6 @@ def write(folder: Path, text: str, name: str = "app.yaml") -> str:
     path = folder / name
     path.write_text(text)
     return str(path)
-
-
-class TestFields:
-    def unknown(self, app: dict[str, Any]) -> dict[str, str]:
-        return {each.path: each.near for each in fields.unknown(app)}
-
-    def test_all_fields_of_real_definitions_are_known(self) -> None:
-        for app in (GUIDE, CHECKED, shown(CHECKED)):
-            assert self.unknown(app) == {}
-
-    def test_slips_at_any_depth(self) -> None:
-        app = {
-            "id": "a",
-            "cpu": 1,
-            "env": {"cpu": "1"},
-            "container": {"docker": {"imag": "x", "portMappings": [{"containerPort": 80, "hostport": 0}]}},
-            "upgradeStrategy": {"minimumHealtCapacity": 1},
-            "unreachableStrategy": "disabled",
-        }
-        assert self.unknown(app) == {
-            "cpu": "cpus",
-            "container.docker.imag": "image",
-            "container.docker.portMappings[0].hostport": "hostPort",
-            "upgradeStrategy.minimumHealtCapacity": "minimumHealthCapacity",
-        }
-
-    def test_comments_and_fields_of_other_releases_are_no_slips(self) -> None:
-        assert self.unknown({"_comment": "x", "//": "y", "storeUrls": [], "owner": "z"}) == {"owner": ""}
-        later = {"role": "web", "resourceLimits": {"cpus": 1}, "healthChecks": [{"ipProtocol": "IPv4"}]}
-        assert self.unknown(later) == {}
-
-    def test_a_slip_in_a_pod_or_in_the_group_itself_is_refused(self) -> None:
-        pod = {"id": "p", "containers": [{"name": "c", "resource": {}}]}
-        with pytest.raises(UsageError, match=r"(?s)dependencis; did you.*containers\[0\].resource; did you"):
-            fields.check(Definition("g.json", {"id": "/g", "dependencis": [], "pods": [pod]}))
-
-    def test_a_slip_in_a_group_is_refused(self) -> None:
-        group = Definition("g.json", {"id": "/g", "groups": [{"id": "b", "apps": [{"id": "a", "instancs": 2}]}]})
-        with pytest.raises(UsageError, match="no field instancs; did you mean instances"):
-            fields.check(group)
 
 
 class TestRead:
@@ -349,46 +304,6 @@ class TestEdit:
         assert not diff(app, GUIDE, whole=False)
 
 
-INFO = {"buildref": "mesosctl", "marathon_config": {"features": ["gpu_resources"]}}
-
-
-class TestCheck:
-    def check(self, definition: dict[str, Any], info: dict[str, Any]) -> None:
-        with serving(lambda *_: (200, info)) as asked:
-            check(MarathonClient([HttpServer(asked.url)]), shown(HOST), definition, whole=False)
-
-    @pytest.mark.parametrize(
-        ("definition", "said"),
-        [
-            ({"cpus": "much"}, 'the definition is not valid:\n  /cpus: is "much", but must be a number'),
-            ({"instances": 1.5}, "/instances: is 1.5, but must be a whole number"),
-            ({"env": {"A": "b", "PORT": [80]}}, "/env(PORT): is a list, but must be text"),
-            (
-                {"healthChecks": [{"protocol": "HTTP."}]},
-                '(0)/protocol: is "HTTP.", but must be one of COMMAND, HTTP, ',
-            ),
-            ({"resourceLimits": {"mem": "1G"}}, '/resourceLimits/mem: is "1G", but must be a number or unlimited'),
-            ({"fetch": [{}]}, "/fetch(0)/uri: is missing"),
-            ({"secrets": {"a": {"source": "b"}}}, "/secrets: secrets are turned off"),
-            ({"resourceLimits": {"mem": 999}}, "run mesosctl upgrade first"),
-            ({"instances": -1}, "the definition is not valid:\n  /instances: must be at least 0"),
-            ({"args": ["x"], "cmd": "y"}, "one of 'cmd' or 'args'"),
-        ],
-    )
-    def test_says_what_marathon_would_refuse(self, definition: dict[str, Any], said: str) -> None:
-        with pytest.raises(MarathonError) as raised:
-            self.check(definition, INFO)
-        assert said in str(raised.value)
-
-    def test_knows_the_features_of_marathon(self) -> None:
-        self.check({"gpus": 1}, INFO)
-        with pytest.raises(MarathonError, match="gpu_resources"):
-            self.check({"gpus": 1}, {"buildref": "mesosctl"})
-
-    def test_says_nothing_for_other_marathons(self) -> None:
-        self.check({"env": {"A": {"secret": "b"}}}, {"version": "1.11.24"})
-
-
 @pytest.mark.parametrize("name", ["hello", "web", "nginx"])
 def test_examples_are_definitions(name: str) -> None:
     text = CliRunner().invoke(example, [name]).output
@@ -407,8 +322,3 @@ def test_an_exported_group_is_run_as_written_and_not_as_its_version_was(tmp_path
 
 def test_yaml_in_flow_style_needs_no_file_name() -> None:
     assert documents("{id: web, env: {PORT: 80}}", "standard input") == [{"id": "web", "env": {"PORT": "80"}}]
-
-
-def test_a_job_is_not_taken_for_an_app() -> None:
-    with pytest.raises(UsageError, match="job apply"):
-        fields.check(Definition("dump.yaml", {"id": "/dump", "run": {"cmd": "true"}}))

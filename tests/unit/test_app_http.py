@@ -185,7 +185,7 @@ class TestMarathon:
         ):
             down = f"http://127.0.0.1:{free_port()}"
             marathon = MarathonClient([HttpServer(down), HttpServer(lost.url), HttpServer(good.url)])
-            assert marathon.apps() == [{"id": "/a"}]
+            assert [app.id for app in marathon.apps()] == ["/a"]
             assert marathon.url == good.url
             marathon.apps(id="a", label="x==y", embed=["tasks"])
             marathon.close()
@@ -220,3 +220,12 @@ class TestMarathon:
     def test_something_else_than_a_marathon(self) -> None:
         with serving(lambda *_: (200, b"<html>")) as asked, pytest.raises(MarathonError, match="is it a Marathon"):
             MarathonClient([HttpServer(asked.url)]).apps()
+
+    def test_an_answer_of_another_form_is_an_error_that_names_the_field(self) -> None:
+        answer = {"apps": [{"id": "/a", "tasks": 3}]}
+        with serving(lambda *_: (200, answer)) as asked, pytest.raises(MarathonError, match=r"cannot be read: .*tasks"):
+            MarathonClient([HttpServer(asked.url)]).apps()
+
+    def test_a_refused_password_is_told_from_a_missing_login(self) -> None:
+        with serving(lambda *_: (401, b"")) as asked, pytest.raises(MarathonError, match="the password is wrong"):
+            MarathonClient([HttpServer(asked.url, login=Login("ops", "old"))]).apps()

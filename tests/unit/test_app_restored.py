@@ -6,6 +6,7 @@ import pytest
 
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps import restored
+from tests.unit.test_app_wait import answered, queued
 
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 
@@ -15,13 +16,17 @@ def wait(states, queue=()):
     now = [0.0]
 
     def apps(**_):
-        return [{"id": "/web", "instances": 2, "tasks": [{"state": state} for state in states(now[0])]}]
+        return [
+            answered({"id": "/web", "instances": 2, "tasks": [{"id": "t", "state": state} for state in states(now[0])]})
+        ]
 
     def sleep(seconds):
         now[0] += seconds
 
     try:
-        restored.await_tasks(SimpleNamespace(apps=apps, queue=lambda: queue), {"/web": 2}, str, lambda: now[0], sleep)
+        restored.await_tasks(
+            SimpleNamespace(apps=apps, queue=lambda: queued(queue)), {"/web": 2}, str, lambda: now[0], sleep
+        )
     except MesosctlError as error:
         return now[0], str(error)
     return now[0], ""

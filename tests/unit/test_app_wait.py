@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+import msgspec
 import pytest
 
+from mesosctl.clients.answers import DeploymentAnswer, QueueAnswer, ShownSpec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState, states
-from mesosctl.inspection.apps.wait import EVERY, GRACE, DeploymentError, Picture, follow
+from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, snapshots
+from mesosctl.marathon_model.answers.status import AppAnswer
 from mesosctl.transport import TransportError
 
 BEGUN = "2026-01-31T12:00:00.000Z"
@@ -65,8 +68,20 @@ def waiting(*reasons: tuple[str, int, int], seconds: int = 0, offers: int = 2) -
     }
 
 
+def diagnosis(status: str = "running", **more: Any) -> Json:
+    return {"id": "/web", "kind": "app", "status": status, "instances": {}, **more}
+
+
+def answered(shown: Json) -> ShownSpec:
+    return ShownSpec(msgspec.convert(shown, AppAnswer), shown)
+
+
+def queued(items: Any) -> list[QueueAnswer]:
+    return msgspec.convert(items, list[QueueAnswer])
+
+
 def state(shown: Json, item: Json | None = None) -> AppState:
-    return states([shown], [item] if item else [])["/web"]
+    return states([answered(shown)], queued([item] if item else []))["/web"]
 
 
 class TestState:
@@ -115,7 +130,7 @@ class TestState:
         assert state(shown).addresses == ("a1:31001", "[::1]:31002")
 
     def test_takes_an_app_with_nothing_but_an_id(self) -> None:
-        assert states([{"id": "/web"}], [{}])["/web"].summary == "0 of 1 running"
+        assert state({"id": "/web"}, {"count": 1}).summary == "0 of 1 running"
 
 
 class Script:
@@ -127,22 +142,23 @@ class Script:
         self._queue = queue or []
         self._now: tuple[list[str], Json | None] = ([], None)
 
-    def deployments(self) -> list[Json]:
+    def deployments(self) -> list[DeploymentAnswer]:
         scene = self._scenes.pop(0) if len(self._scenes) > 1 else self._scenes[0]
         if isinstance(scene, Exception):
             raise scene
         self._now = scene
         action = {"action": "StartApplication", "app": "/web"}
-        return [{"id": id, "currentStep": 1, "totalSteps": 2, "currentActions": [action]} for id in scene[0]]
+        listed = [{"id": id, "currentStep": 1, "totalSteps": 2, "currentActions": [action]} for id in scene[0]]
+        return msgspec.convert(listed, list[DeploymentAnswer])
 
-    def apps(self, **_: Any) -> list[Json]:
-        return [self._now[1]] if self._now[1] else []
+    def apps(self, **_: Any) -> list[ShownSpec]:
+        return [answered(self._now[1])] if self._now[1] else []
 
     def pod(self, id: str) -> Json:
         raise NotFound(f"Pod '{id}' does not exist")
 
-    def queue(self) -> list[Json]:
-        return self._queue
+    def queue(self) -> list[QueueAnswer]:
+        return queued(self._queue)
 
 
 class Clock:
@@ -158,10 +174,16 @@ class Clock:
 
 def followed(
     script: Script, deployment: Deployment | None = DEPLOYMENT, *, timeout: float = 30, gone: bool = False
-) -> Iterator[Picture]:
+) -> Iterator[Snapshot]:
     clock = Clock()
-    return follow(  # type: ignore[arg-type]
-        script, ["/web"], [deployment] if deployment else [], timeout=timeout, gone=gone, clock=clock, sleep=clock.sleep
+    return snapshots(  # type: ignore[arg-type]
+        script,
+        ["/web"],
+        [deployment] if deployment else [],
+        WaitGoal(gone=gone),
+        timeout=timeout,
+        clock=clock,
+        sleep=clock.sleep,
     )
 
 
@@ -183,7 +205,7 @@ class TestFollow:
         ]
         start = (["d-1"], app(task("TASK_STAGING")))
         pictures = list(followed(Script(start, *away, start, ([], app(task())))))
-        assert [each.trouble for each in pictures] == [
+        assert [each.outage for each in pictures] == [
             "",
             "nothing is listening on this port",
             "Could not determine the current leader",
@@ -246,3 +268,13 @@ class TestFollow:
             ([], app(task(), version=LATER)),
         ]
         assert len(list(followed(Script(*scenes), None, timeout=60))) == 4
+
+    def test_an_ingress_that_is_catching_up_is_waited_for(self) -> None:
+        def scene(url_state: str) -> tuple[list[str], Json]:
+            return [], app(
+                task(), diagnosis=diagnosis(urls=[{"url": "http://web/", "portIndex": 0, "state": url_state}])
+            )
+
+        pending = [scene("pending")] * int(2 * GRACE / EVERY)
+        assert len(list(followed(Script(*pending, scene("served"))))) == len(pending) + 1
+        assert len(list(followed(Script(scene("unknown"))))) == 1

@@ -181,10 +181,11 @@ def test_backup_and_restore(document, writes, monkeypatch):
 
 
 def marathon(method, path, body):
+    app = {"id": "/web", "cmd": "serve", "instances": 1}
     if method == "GET":
-        return 200, {"app": {"id": "/web", "cmd": "serve", "instances": 1}}
-    if path.partition("?")[0] == "/v2/apps" and body["id"] == "/web":
-        return 409, {"message": "exists"}
+        return 200, {"id": "/", "apps": [app]} if path == "/v2/groups" else {"app": app}
+    if path == "/v2/verdict":
+        return 200, {}
     return 200, {"deploymentId": "d1", "version": "1"}
 
 

@@ -4,12 +4,15 @@ from contextlib import ExitStack
 from types import SimpleNamespace
 from unittest.mock import Mock
 
+import msgspec
 import pytest
 
 from mesosctl.clients import master as masters
 from mesosctl.clients import workloads
+from mesosctl.clients.answers import DeploymentAnswer, ShownSpec
 from mesosctl.clients.master import Agent, Master
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
@@ -44,7 +47,11 @@ def app(places, *constraints, **fields):
 
 
 def marathon(*apps, pods=(), deployments=()):
-    return SimpleNamespace(apps=lambda embed: apps, pods=lambda: pods, deployments=lambda: deployments)
+    return SimpleNamespace(
+        apps=lambda embed: [ShownSpec(msgspec.convert(app, AppAnswer), app) for app in apps],
+        pods=lambda: [ShownSpec(msgspec.convert(pod, PodAnswer), pod) for pod in pods],
+        deployments=lambda: [msgspec.convert({"id": "d", **running}, DeploymentAnswer) for running in deployments],
+    )
 
 
 def moves(*apps, agents=AGENTS, original=None, **more):
@@ -145,7 +152,7 @@ def test_the_successor_of_a_host_takes_its_tasks(tmp_path):
     alone = agent("h1", total={"cpus": 2}, free={})
     master = SimpleNamespace(agent=lambda host: alone, agents=lambda: [alone], frameworks=lambda agent: {})
     client = marathon(app("h1", "rack IS a", cpus=2))
-    client.info, client.request = dict, lambda *_, **__: []
+    client.framework_id, client.request = str, lambda *_, **__: []
     drain = Drain(master, client, cluster(tmp_path), H3, 5)
     assert drain.plan().killed == {"/web"}
     [move] = drain.plan(successor="h9").moves

@@ -125,6 +125,6 @@ def test_a_rollback_names_the_new_features_in_use() -> None:
         ),
     ]
     pod = pod_json(parse_pod({**POD, "containers": [{**CONTAINER, "resourceLimits": LIMITS}]}))
-    marathon = SimpleNamespace(apps=lambda: [app_json(parse_app(app)) for app in apps], pods=lambda: [{"spec": pod}])
+    marathon = SimpleNamespace(definitions=lambda: [*(app_json(parse_app(app)) for app in apps), pod])
     named = [line.partition(":")[0] for line in losses(marathon)]
     assert named == ["/limited, /g/p", "/limited", "/far", "/image", "/data", "/private"]

@@ -13,21 +13,31 @@ import click
 COMMANDS = {
     "apply": "apply:apply",
     "run": "run:run",
-    "list": "show:list_",
+    "list": "list:list_",
     "show": "show:show",
     "scale": "change:scale",
     "restart": "change:restart",
     "update": "change:update",
     "kill": "change:kill",
     "history": "history:history",
-    "rollback": "history:rollback",
-    "cancel": "history:cancel",
+    "rollback": "rollback:rollback",
+    "cancel": "rollback:cancel",
     "destroy": "destroy:destroy",
     "wait": "change:wait",
     "logs": "logs:logs",
     "exec": "exec:exec_",
 }
 """The `module:attribute` of each command."""
+ELSEWHERE = {
+    **dict.fromkeys(("delete", "remove", "rm", "down"), "destroy"),
+    **dict.fromkeys(("create", "deploy", "up"), "apply"),
+    **dict.fromkeys(("get", "ls", "ps"), "list"),
+    **dict.fromkeys(("describe", "inspect", "status"), "show"),
+    "start": "scale ID 1",
+    "stop": "scale ID 0",
+    "undo": "rollback",
+}
+"""What kubectl, Docker and Compose call our commands."""
 
 
 class _LazyCommands(Mapping[str, click.Command]):
@@ -43,7 +53,16 @@ class _LazyCommands(Mapping[str, click.Command]):
         return len(COMMANDS)
 
 
-@click.group(short_help="Run, show, change and remove apps on Marathon.")
+class _AppGroup(click.Group):
+    def resolve_command(
+        self, ctx: click.Context, args: list[str]
+    ) -> tuple[str | None, click.Command | None, list[str]]:
+        if args and args[0] in ELSEWHERE and not ctx.resilient_parsing:
+            ctx.fail(f"there is no command {args[0]}; did you mean {ELSEWHERE[args[0]]}?")
+        return super().resolve_command(ctx, args)
+
+
+@click.group(cls=_AppGroup, short_help="Run, show, change and remove apps on Marathon.")
 def app() -> None:
     """Run, show, change and remove apps on Marathon. Pods work wherever apps do.
 

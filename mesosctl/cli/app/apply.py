@@ -2,121 +2,129 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from collections.abc import Mapping, Sequence
 
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app.destroy import show_losses
-from mesosctl.cli.app.follow import Follow, check_fields, deployment_options, force_option, show_diff
-from mesosctl.cli.app_connection import Site
+from mesosctl.cli.app.options import force_option, release_options, rollback_option
 from mesosctl.cli.common import yes_option
 from mesosctl.cli.layout import say
-from mesosctl.clients import specs
-from mesosctl.errors import ExitCode, UsageError
-
-if TYPE_CHECKING:
-    from mesosctl.operations.apps.apply_plan import ApplyPlan
+from mesosctl.cli.output.apps import AppsView, Fields, will
+from mesosctl.cli.output.diffs import show_diff
+from mesosctl.cli.output.jobs import ApplyJobsView
+from mesosctl.cli.output.operation import perform
+from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome
+from mesosctl.operations.apps.jobs import JobApplied
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange
+from mesosctl.operations.apps.release_plan import GroupChange
+from mesosctl.operations.apps.tracking import WaitOptions
 
 
 @click.command(short_help="Create or replace apps, pods and groups from files; roll back if that fails.")
 @outcome.documented("app apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
-@click.option("--rollback/--no-rollback", default=True, show_default=True, help="Undo a release that fails.")
-@click.option(
-    "--patience",
-    type=click.FloatRange(min=0),
-    default=15.0,
-    show_default=True,
-    metavar="SECONDS",
-    help="How long an instance may stay unplaced, or unhealthy beyond its check's grace period and interval.",
-)
-@click.option(
-    "--stable",
-    type=click.FloatRange(min=0),
-    default=5.0,
-    show_default=True,
-    metavar="SECONDS",
-    help="How long the new instances must keep running before the release has succeeded.",
-)
+@rollback_option
 @click.option("--prune", is_flag=True, help="Then destroy all other apps and pods in the groups that the files define.")
 @click.option("-g", "--group", "groups", metavar="GROUP", multiple=True, help="Prune this group instead. Repeatable.")
+@accept_mistake_option
 @yes_option
 @force_option
-@deployment_options
+@release_options
 def apply(
     files: tuple[str, ...],
     rollback: bool,
-    patience: float,
-    stable: float,
     prune: bool,
     groups: tuple[str, ...],
+    accepted: tuple[str, ...],
     yes: bool,
     force: bool,
     dry_run: bool,
-    follow: Follow,
-    site: Site,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
 ) -> ExitCode:
-    """Create or replace the apps, pods and groups in files or folders; - is standard input.
+    """Create or replace the apps, pods, groups and jobs in files or folders; - is standard input.
 
-    Checks everything first, and leaves alone what already matches. Fields that a file omits get their defaults, except
-    the number of instances. A release that keeps crashing, stays unhealthy or cannot be placed fails early with the
-    reason, and is rolled back. A rollback never releases a persistent volume.
+    First shows Marathon's verdict, and refuses probable mistakes. Leaves alone what already matches. Fields that a file
+    omits get their defaults, except the number of instances. A release that keeps crashing, stays unhealthy, cannot be
+    placed or is not served fails early with the reason, and is rolled back. That never releases a persistent volume.
     """
-    from mesosctl.cli.app.release import Applying
-    from mesosctl.definitions.files import files_in, load
-    from mesosctl.operations.apps import apply_plan
-
-    if groups and not prune:
-        raise UsageError("--group sets the scope of --prune", fix="add --prune")
-    if prune and not follow.wait:
-        raise UsageError("--prune and --no-wait cannot be combined: apps are destroyed only after the release works")
-    definitions = load(files_in(files))
-    check_fields(definitions)
-    scope = apply_plan.prune_scope(definitions, groups) if prune else []
-    plan = apply_plan.plan(site.marathon, definitions, scope)
-    site.refuse_images(each.after for each in plan.changes)
-    outcome.note(apps=[], groups=[each.id for each in plan.groups])
-    _show_plan(site, follow, plan, scope, dry_run=dry_run)
-    if dry_run:
-        return ExitCode.CHANGES_PENDING if plan.pending else ExitCode.OK
-    if len(plan.waves) > 1 and not follow.wait:
-        say("warning: with --no-wait, dependencies that involve pods will be ignored", err=True)
-    if plan.pruned:
-        site.agree(f"Apply this, and destroy {', '.join(each['id'] for each in plan.pruned)}?", yes)
-    applying = Applying(site, follow, plan, patience)
-    applying.release(force=force, rollback=rollback, stable=stable)
-    if follow.wait:
-        applying.check_unchanged()
-        applying.prune(force=force)
-    return ExitCode.OK
+    definitions, jobs = definitions_to_apply(files)
+    operation = ApplyApps(
+        definitions=definitions,
+        jobs=jobs,
+        options=options,
+        rolls_back=rollback,
+        prunes=prune,
+        pruned_groups=groups,
+        force=force,
+        accepted=accepted,
+    )
+    return perform(operation, ApplyView(quiet=quiet), connection, dry_run=dry_run, yes=yes, quiet=quiet)
 
 
-def _show_plan(site: Site, follow: Follow, plan: ApplyPlan, scope: Sequence[str], *, dry_run: bool) -> None:
-    from mesosctl.inspection.apps.diff import diff
+class ApplyView(AppsView[ApplyPlan]):
+    def __init__(self, *, quiet: bool) -> None:
+        super().__init__(quiet=quiet)
+        self._jobs = ApplyJobsView()
 
-    tell, will = (say, "would") if dry_run else (follow.tell, "will")
-    for group in plan.groups:
-        depends = f"depend on {', '.join(group.after) or 'nothing'}"
-        tell(f"the group {group.id} {will} {depends if group.after or group.before else 'be created'}")
-    for change in plan.specs:
-        kind = change.kind
-        follow.note(change.id, change=kind, fields=list(change.fields))
-        if change.before is None:
-            tell(f"{change.id} {will} be created")
-        elif kind == "none":
-            tell(f"{change.id} is unchanged")
-        elif kind == "scale":
-            counts = " → ".join(str(specs.instances_of(each)) for each in (change.before, change.after))
-            tell(f"{change.id} {will} be scaled: {counts} instances")
-        else:
-            tell(f"{change.id} {will} be replaced: {', '.join(change.fields)}")
-            show_diff(diff(change.before, change.after, whole=True)[2:] if dry_run else ())
-    if scope:
-        tell(f"Pruning {', '.join(scope)}:" + " nothing to destroy" * (not plan.pruned))
-    for spec in plan.pruned:
-        follow.note(spec["id"], change="destroy")
-        say(f"{spec['id']} {will} be destroyed", colour="red")
-    if plan.pruned:
-        show_losses(site, [specs.current(site.marathon, spec["id"]) for spec in plan.pruned])
+    def show_plan(self, plan: ApplyPlan, *, dry_run: bool) -> None:
+        super().show_plan(plan, dry_run=dry_run)
+        if plan.jobs:
+            self._jobs.show_plan(plan.jobs, dry_run=dry_run)
+
+    def show_event(self, event: AppEvent) -> None:
+        if isinstance(event, JobApplied) and not self.quiet:
+            self._jobs.show_event(event)
+        super().show_event(event)
+
+    def document(
+        self, plan: ApplyPlan | None, events: Sequence[AppEvent], outcome: AppsOutcome | None
+    ) -> Mapping[str, object]:
+        stored = [event for event in events if isinstance(event, JobApplied)]
+        return {
+            **self._jobs.document(plan.jobs if plan else None, stored, None),
+            **super().document(plan, events, outcome),
+        }
+
+    def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
+        for group in plan.groups:
+            say(f"the group {group.id} {will(dry_run)} {_group_change(group)}")
+        super().show_changes(plan, dry_run=dry_run)
+        if plan.pruned_groups and not plan.of_kind(ChangeKind.DESTROY):
+            say(f"Pruning {', '.join(plan.pruned_groups)}: nothing to destroy")
+
+    def show_change(self, plan: ApplyPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        subject = f"{change.id} {will(dry_run)} be"
+        match change.kind:
+            case ChangeKind.CREATE:
+                say(f"{subject} created")
+            case ChangeKind.NONE:
+                say(f"{change.id} is unchanged")
+            case ChangeKind.DESTROY:
+                say(f"{subject} destroyed, because it is not in the files", colour="red")
+            case ChangeKind.SCALE:
+                say(f"{subject} scaled: {change.instances_before} → {change.instances_after} instances")
+            case _:
+                say(f"{subject} replaced: {', '.join(change.fields)}")
+                show_diff(change.diff[2:] if dry_run else ())
+        if change.resumes:
+            say(f"  a rollback has suspended it, and it {will(dry_run)} be resumed")
+        return True
+
+    def own_fields(self, plan: ApplyPlan) -> Fields:
+        return {"groups": [group.id for group in plan.groups]}
+
+    def own_app_fields(self, plan: ApplyPlan, change: SpecChange) -> Fields:
+        return {"old_secrets": list(plan.old_secrets.get(change.id, ()))}
+
+
+def _group_change(group: GroupChange) -> str:
+    if group.after or group.before:
+        return f"depend on {', '.join(group.after) or 'nothing'}"
+    return "be created"

@@ -5,12 +5,20 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.app.follow import Follow, check_fields, deployment_options, force_option, show_diff, timeout_options
-from mesosctl.cli.app_connection import Site, complete_id, connection_options, id_argument
+from mesosctl.cli.app.options import deployment_options, force_option, release_options, rollback_option, waiting_options
+from mesosctl.cli.connection import complete_id, id_argument
 from mesosctl.cli.layout import say
-from mesosctl.clients import specs
-from mesosctl.clients.marathon import absolute
-from mesosctl.errors import ExitCode, UsageError
+from mesosctl.cli.output.apps import AppsView, Fields
+from mesosctl.cli.output.diffs import show_diff
+from mesosctl.cli.output.operation import perform
+from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.apps.instances import AwaitApps, KillInstance, KillPlan
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
+from mesosctl.operations.apps.restart import RestartApp, RestartPlan
+from mesosctl.operations.apps.tracking import WaitOptions
+from mesosctl.operations.apps.update import ScaleApp, UpdateApp, UpdatePlan
 from mesosctl.text import plural
 
 
@@ -20,38 +28,64 @@ from mesosctl.text import plural
 @click.argument("instances", metavar="N", type=click.IntRange(min=0))
 @force_option
 @deployment_options
-def scale(id: str, instances: int, dry_run: bool, force: bool, follow: Follow, site: Site) -> ExitCode:
+def scale(
+    id: str,
+    instances: int,
+    force: bool,
+    dry_run: bool,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
+) -> ExitCode:
     """Set the number of instances of an app; 0 suspends it."""
-    id = absolute(id)
-    spec = specs.current(site.marathon, id)  # raises an error for an app that an update would create
-    present = specs.instances_of(spec)
-    follow.note(id, change="scale" if present != instances else "none", instances_before=present, instances=instances)
-    if dry_run:
-        unchanged = f"{id} already has {plural(instances, 'instance')}"
-        say(f"{id} would be scaled: {present} → {instances} instances" if present != instances else unchanged)
-        return ExitCode.CHANGES_PENDING if present != instances else ExitCode.OK
-    deployment = specs.scale(site.marathon, spec, instances, force=force)
-    follow.deployment(site, [id], deployment, f"scale {id} to {instances}", "deployed" if instances else "suspended")
-    return ExitCode.OK
+    operation = ScaleApp(name=id, instances=instances, options=options, force=force)
+    return perform(operation, ScaleView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 
-@click.command()
+class ScaleView(AppsView[AppsPlan]):
+    def show_change(self, plan: AppsPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        if dry_run and plan.pending:
+            say(f"{change.id} would be scaled: {change.instances_before} → {change.instances_after} instances")
+        elif dry_run:
+            say(f"{change.id} already has {plural(change.instances_after, 'instance')}")
+        return dry_run
+
+    def own_app_fields(self, plan: AppsPlan, change: SpecChange) -> Fields:
+        return {"instances_before": change.instances_before, "instances": change.instances_after}
+
+
+@click.command(short_help="Replace all instances of an app; undo that if the new ones fail.")
 @outcome.documented("app restart")
 @id_argument
+@rollback_option
 @force_option
-@deployment_options
-def restart(id: str, dry_run: bool, force: bool, follow: Follow, site: Site) -> ExitCode:
-    """Replace all instances of an app, following its upgrade strategy."""
-    id = absolute(id)
-    follow.note(id, change="restart")
-    spec = specs.current(site.marathon, id)
-    if dry_run:
-        instances = specs.instances_of(spec)
-        follow.note(id, instances=instances)
-        say(f"{id}: {plural(instances, 'instance')} would be replaced")
-        return ExitCode.CHANGES_PENDING
-    follow.deployment(site, [id], specs.restart(site.marathon, spec, force=force), f"restart {id}", "restarted")
-    return ExitCode.OK
+@release_options
+def restart(
+    id: str,
+    rollback: bool,
+    force: bool,
+    dry_run: bool,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
+) -> ExitCode:
+    """Replace all instances of an app, following its upgrade strategy. They get the present values of its secrets.
+
+    The new instances are judged as by `app apply`. If they fail, the old ones that still run are kept, and a secret
+    that has changed gets its previous value back.
+    """
+    operation = RestartApp(name=id, options=options, rolls_back=rollback, force=force)
+    return perform(operation, RestartView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+
+
+class RestartView(AppsView[RestartPlan]):
+    def show_change(self, plan: RestartPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        if dry_run:
+            say(f"{change.id}: {plural(change.instances_before, 'instance')} would be replaced")
+        return False
+
+    def own_app_fields(self, plan: RestartPlan, change: SpecChange) -> Fields:
+        return {"instances": change.instances_before}
 
 
 @click.command(short_help="Kill one instance of an app; Marathon replaces it.")
@@ -59,20 +93,25 @@ def restart(id: str, dry_run: bool, force: bool, follow: Follow, site: Site) -> 
 @id_argument
 @click.argument("name", metavar="INSTANCE")
 @deployment_options
-def kill(id: str, name: str, dry_run: bool, follow: Follow, site: Site) -> ExitCode:
+def kill(
+    id: str, name: str, dry_run: bool, options: WaitOptions, quiet: bool, connection: ClusterConnection
+) -> ExitCode:
     """Kill one instance of an app or a pod, and wait until Marathon has replaced it. Its volumes stay.
 
     INSTANCE is its host, or a part of its id as `app show` and `app logs` print it.
     """
-    id = absolute(id)
-    instance = specs.state_of(site.marathon, specs.shown(site.marathon, id), []).instance(name)
-    follow.note(id, change="kill", instance=instance.task)
-    if dry_run:
-        say(f"{instance.task} on {instance.host} would be killed")
-        return ExitCode.CHANGES_PENDING
-    specs.kill(site.marathon, id, instance)
-    follow.deployment(site, [id], None, f"kill {instance.task} on {instance.host}", "ready", without=instance.tasks)
-    return ExitCode.OK
+    operation = KillInstance(name=id, instance=name, options=options)
+    return perform(operation, KillView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+
+
+class KillView(AppsView[KillPlan]):
+    def show_change(self, plan: KillPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        if dry_run:
+            say(f"{plan.instance.task} on {plan.instance.host} would be killed")
+        return False
+
+    def own_app_fields(self, plan: KillPlan, change: SpecChange) -> Fields:
+        return {"instance": plan.instance.task}
 
 
 @click.command()
@@ -80,10 +119,19 @@ def kill(id: str, name: str, dry_run: bool, follow: Follow, site: Site) -> ExitC
 @id_argument
 @click.argument("changes", metavar="FILE|KEY=VALUE...", nargs=-1, required=True)
 @click.option("--replace", is_flag=True, help="Reset fields that the file omits to their defaults.")
+@accept_mistake_option
 @force_option
-@deployment_options
+@release_options
 def update(
-    id: str, changes: tuple[str, ...], dry_run: bool, replace: bool, force: bool, follow: Follow, site: Site
+    id: str,
+    changes: tuple[str, ...],
+    replace: bool,
+    accepted: tuple[str, ...],
+    force: bool,
+    dry_run: bool,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Change an app, with a definition or field by field.
 
@@ -91,42 +139,25 @@ def update(
     healthChecks.0.path=/up. A value is read as JSON if it is valid JSON, otherwise as text; KEY- removes a field.
     Fields that a FILE leaves out stay as they are.
     """
-    from mesosctl.definitions.edit import changed, completed, is_assignment
-    from mesosctl.definitions.files import Definition
+    operation = UpdateApp(name=id, arguments=changes, replaces=replace, options=options, force=force, accepted=accepted)
+    return perform(operation, UpdateView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
-    id = absolute(id)
-    files = [each for each in changes if not is_assignment(each)]
-    words = [each for each in changes if is_assignment(each)]
-    if len(files) > 1 or (replace and not files):
-        raise UsageError("only one file can be given" if len(files) > 1 else "--replace needs a file")
-    app = specs.current(site.marathon, id)
-    desired = changed(app, files[0] if files else None, words)
-    if specs.is_pod(app) and not replace:
-        desired, replace = completed(app, desired), True
-    check_fields([Definition(files[0] if files else "the command line", {**desired, "id": id})])
-    if None in desired.values() and not replace:
-        desired, replace = completed(app, desired), True
-    site.refuse_images([{**desired, "id": id}])
-    follow.note_update(id, app, desired, whole=replace)
-    if dry_run:
-        from mesosctl.inspection.apps.diff import check, diff
 
-        check(site.marathon, app, desired, whole=replace)
-        lines = diff(app, desired, whole=replace)
-        show_diff(lines or [f"{id} is unchanged"])
-        return ExitCode.CHANGES_PENDING if lines else ExitCode.OK
-    deployment = specs.update(site.marathon, app, desired, force=force, whole=replace)
-    follow.deployment(site, [id], deployment, f"update {id}", "deployed")
-    return ExitCode.OK
+class UpdateView(AppsView[UpdatePlan]):
+    def show_change(self, plan: UpdatePlan, change: SpecChange, *, dry_run: bool) -> bool:
+        if change.kind is ChangeKind.NONE:
+            say(f"{change.id} is unchanged")
+        elif dry_run:
+            show_diff(change.diff)
+        else:
+            say(f"{change.id} will be updated: {', '.join(change.fields)}")
+        return True
 
 
 @click.command(short_help="Wait until apps are deployed.")
 @click.argument("ids", metavar="ID...", nargs=-1, required=True, shell_complete=complete_id)
-@timeout_options
-@connection_options
-def wait(ids: tuple[str, ...], timeout: float, quiet: bool, site: Site) -> None:
+@waiting_options
+def wait(ids: tuple[str, ...], options: WaitOptions, quiet: bool, connection: ClusterConnection) -> ExitCode:
     """Wait until apps are deployed: all instances are running, and healthy if they have health checks."""
-    names = [absolute(id) for id in ids]
-    for name in names:
-        specs.shown(site.marathon, name)
-    Follow(True, timeout, quiet).deployment(site, names, None, f"wait for {', '.join(names)}", "ready")
+    view = AppsView[AppsPlan](quiet=quiet)
+    return perform(AwaitApps(names=ids, options=options), view, connection, dry_run=False, quiet=True)

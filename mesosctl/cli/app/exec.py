@@ -6,26 +6,25 @@ import shlex
 
 import click
 
-from mesosctl.cli.app_connection import Site, connection_options, id_argument
 from mesosctl.cli.common import dry_run_option, would
+from mesosctl.cli.connection import announce, connection_options, id_argument
 from mesosctl.cli.layout import say
 from mesosctl.cli.terminal import attach, has_terminal
-from mesosctl.clients import specs
-from mesosctl.clients.marathon import absolute
-from mesosctl.clients.task_session import (
-    SHELL,
-    CannotRunError,
-    SessionError,
-    TaskAgent,
-    TaskSession,
-    choose_instance,
-    choose_task,
-)
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.apps.exec import SHELL, CannotRunError, exec_target
 from mesosctl.text import printable
 
 
-@click.command("exec", short_help="Run a command or a shell in an instance.")
+class _ExecCommand(click.Command):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Takes the `-it` of docker and kubectl, which would otherwise name the inventory `t`."""
+        end = args.index("--") if "--" in args else len(args)
+        own = ["-t" if word in ("-it", "-ti") else word for word in args[:end]]
+        return super().parse_args(ctx, [*own, *args[end:]])
+
+
+@click.command("exec", cls=_ExecCommand, short_help="Run a command or a shell in an instance.")
 @id_argument
 @click.argument("command", metavar="[-- COMMAND...]", nargs=-1)
 @click.option("--instance", metavar="TEXT", help="Its host, or a part of its id. Default: a healthy, current one.")
@@ -51,7 +50,7 @@ def exec_(
     quiet: bool,
     agent_user: str | None,
     dry_run: bool,
-    site: Site,
+    connection: ClusterConnection,
 ) -> int:
     """Run a command in an instance of an app or a pod, with its user, environment, directory and limits.
 
@@ -66,26 +65,15 @@ def exec_(
       mesosctl app exec web -- ls -l
       mesosctl app exec shop -c db -- pg_dump shop > shop.sql
     """
-    id = absolute(id)
     try:
-        state = specs.state_of(site.marathon, specs.shown(site.marathon, id), [])
-        if not state.instances:
-            raise SessionError(f"{id} has no instances", fix=f"see why: {site.command(f'show {id}')}")
-        chosen = choose_instance(state, instance)
-        agent = TaskAgent(site.agent_of(chosen, agent_user), chosen.host)
-        containers = agent.containers()
-        task, name = choose_task(id, chosen, container, containers.__contains__)
-        place = f"{f'container {name} of ' if name else ''}{id}, instance {chosen.short} on {chosen.host}"
-        if task not in containers:
-            raise SessionError(f"{place} is not running", fix=f"see why: {site.command(f'show {id}')}")
+        target = exec_target(connection, id, instance=instance, container=container, agent_user=agent_user)
         if dry_run:
-            return would(printable(f"run {shlex.join(command) or 'a shell'} in {place}"))
+            return would(printable(f"run {shlex.join(command) or 'a shell'} in {target.place}"))
         if not quiet:
-            site.announce()
-            if len(state.instances) > 1 or len(chosen.tasks) > 1:
-                say(f"In {place}", err=True)
-        terminal = has_terminal() if tty is None else tty
-        return attach(TaskSession(agent, containers[task]), command or SHELL, terminal=terminal)
+            announce(connection)
+            if target.had_choice:
+                say(f"In {target.place}", err=True)
+        return attach(target.open(), command or SHELL, terminal=has_terminal() if tty is None else tty)
     except CannotRunError as error:
         say(f"mesosctl: {error}", err=True)
         return error.code

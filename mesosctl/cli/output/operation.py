@@ -25,6 +25,10 @@ class OperationView(ABC, Generic[P, E, R]):
     def show_outcome(self, outcome: R) -> None:
         """Print what has been done."""
 
+    def is_recorded(self, event: E) -> bool:
+        """Whether `document` needs the event. Frequent reports of progress are not worth their memory."""
+        return True
+
     def close(self) -> None:
         """End a live display. Called however the operation ends."""
 
@@ -48,7 +52,8 @@ def perform(
     outcome: R | None = None
 
     def emit(event: E) -> None:
-        events.append(event)
+        if view.is_recorded(event):
+            events.append(event)
         view.show_event(event)
 
     try:

@@ -155,7 +155,7 @@ class ClusterConnection(ClusterApis):
 
     def ids(self) -> list[str]:
         """The ids of all apps and pods."""
-        return [str(app.get("id")) for app in (*self.marathon.apps(), *self.marathon.pods())]
+        return [app.id for app in (*self.marathon.apps(), *self.marathon.pods())]
 
     def reachable(self, address: str) -> str:
         """A task's address `HOST:PORT` with the host's address in place of its name, which only the hosts may know."""

@@ -8,38 +8,27 @@ know: these are compared as they are written.
 from __future__ import annotations
 
 import difflib
+import json
 import re
 from dataclasses import dataclass
+from itertools import takewhile
 from typing import Any
 
 import msgspec
 import yaml
 
-from mesosctl.clients.errors import refused
-from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.specs import is_pod
-from mesosctl.definitions.added_fields import ADDED_FIELDS
-from mesosctl.inspection.apps.secrets import unavailable
+from mesosctl.clients.specs import definition_of, is_pod
 from mesosctl.marathon_model import (
     App,
-    Group,
-    InvalidJson,
     ModelError,
     Pod,
-    Setup,
-    ValidationError,
-    Violation,
-    admit,
     app_json,
     keep_service_ports,
     parse_app,
     parse_pod,
     pod_json,
-    put,
-    reservation_violation,
     same_config,
     update_app,
-    validate_group,
     without_ignored,
 )
 from mesosctl.marathon_model import app as fields
@@ -48,8 +37,7 @@ from mesosctl.mask import HIDDEN
 
 Json = dict[str, Any]
 
-BUNDLED = "mesosctl"
-"""The `buildref` of the Marathon that mesosctl ships."""
+_VALUE_COLUMNS = 60
 _KNOWN = frozenset(
     name
     for module in (fields, forms)
@@ -65,7 +53,7 @@ _URL_PASSWORD = re.compile(r"(://[^/\s:@]*:)[^\s/]+(?=@)")
 
 
 @dataclass(frozen=True, slots=True)
-class Difference:
+class FieldChange:
     """A field that an update would change."""
 
     field: str
@@ -73,7 +61,7 @@ class Difference:
     wanted: Any
 
 
-def differences(definition: Json, app: Json, *, whole: bool = False) -> list[Difference]:
+def differences(definition: Json, app: Json, *, whole: bool = False) -> list[FieldChange]:
     """The fields in which an app that Marathon shows differs from a definition.
 
     Those that it omits count only with `whole`.
@@ -81,7 +69,7 @@ def differences(definition: Json, app: Json, *, whole: bool = False) -> list[Dif
     before, after = _update(app, definition, whole=whole)
     names = dict.fromkeys((*after, *before))
     return [
-        Difference(name, before.get(name), after.get(name)) for name in names if before.get(name) != after.get(name)
+        FieldChange(name, before.get(name), after.get(name)) for name in names if before.get(name) != after.get(name)
     ]
 
 
@@ -116,53 +104,19 @@ def masked(value: Any, before: Any, name: str = "") -> Any:
     return f"{shown} (changed)" if shown != value and before not in (None, value) else shown
 
 
-def setup_of(marathon: MarathonClient) -> Setup | None:
-    """What decides which definitions a Marathon takes. Only the one that mesosctl ships has rules known here."""
-    info = marathon.settings()
-    if info.get("buildref") != BUNDLED:
-        return None
-    if "setup" in info:
-        return msgspec.convert(info["setup"], Setup)
-    config = info.get("marathon_config") or {}  # an earlier release tells less, so assume the best
-    return Setup("default", tuple(config.get("features") or ()), config.get("mesos_role") or "*", apache_mesos=True)
-
-
-def check(marathon: MarathonClient, app: Json, definition: Json, *, whole: bool) -> None:
-    """Raises MarathonError if the bundled Marathon would refuse this update. A new `app` has nothing but its id."""
-    setup = setup_of(marathon)
-    if setup is None:
-        return
-    shown, given = _own(app), _own(definition)
-    is_new, network = shown.keys() == {"id"}, setup.network_name
-    try:
-        old: App | Pod | None
-        if is_pod(app) or is_pod(definition):
-            given, old = given if whole else {**shown, **given}, parse_pod(shown) if is_pod(app) else None
-            new: App | Pod = admit("pod", given, lambda: parse_pod(given, network_name=network), setup, old)
-        else:
-            start = parse_app(shown)
-            old = None if is_new else start
-            new = admit("app", given, lambda: _updated(start, given, whole=whole, network=network), setup, old)
-        wrong = validate_group(put(Group(), new), put(Group(), old) if old else None)
-        if new.resident and not setup.reserves:
-            wrong.append(reservation_violation(new))
-        if new.secrets and setup.secrets and not (old and same_config(old, new)):
-            wrong += unavailable(marathon, new)
-        if "setup" not in marathon.settings() and _has_limits(new):
-            wrong.append(Violation("/resourceLimits", "this Marathon would ignore them; run mesosctl upgrade first"))
-        if wrong:
-            raise ValidationError(*wrong)
-    except (ValidationError, InvalidJson) as error:
-        raise refused(error.body(), marathon.url, given) from None
-
-
-def _has_limits(spec: App | Pod) -> bool:
-    return any(each.resourceLimits for each in (spec.containers if isinstance(spec, Pod) else (spec,)))
+def contrast(before: object, after: object) -> tuple[str, str]:
+    """Two values of a field, shortened to fit into a line. Where they begin to differ stays visible."""
+    texts = ["not set" if value is None else json.dumps(value, ensure_ascii=False) for value in (before, after)]
+    shared = sum(1 for _ in takewhile(lambda pair: pair[0] == pair[1], zip(*texts, strict=False)))
+    if max(map(len, texts)) > _VALUE_COLUMNS and shared > _VALUE_COLUMNS // 2:
+        texts = [f"…{text[shared - _VALUE_COLUMNS // 3 :]}" for text in texts]
+    first, second = (text if len(text) <= _VALUE_COLUMNS else f"{text[: _VALUE_COLUMNS - 1]}…" for text in texts)
+    return first, second
 
 
 def _update(app: Json, definition: Json, *, whole: bool) -> tuple[Json, Json]:
     """The app before and after an update, as Marathon shows it."""
-    shown, given = _own(app), _own(definition)
+    shown, given = definition_of(app), definition_of(definition)
     role = {"role": given["role"]} if "role" in given and "role" in shown else {}  # only later Marathons store it
     given = without_ignored("pod" if is_pod(shown) else "app", given) | role
     kept = {} if whole else shown
@@ -202,15 +156,10 @@ def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
     return before, pod_json(new) | {name: given[name] for name in later if name in given}
 
 
-def _own(app: Json) -> Json:
-    """The definition, without what Marathon adds when it shows an app."""
-    return {name: value for name, value in app.items() if name not in ADDED_FIELDS or name == "id"}
-
-
-def _updated(old: App, definition: Json, *, whole: bool, network: str | None = None) -> App:
-    """The app after an update; Marathon keeps its service ports. `network` is the default network, if it has none."""
+def _updated(old: App, definition: Json, *, whole: bool) -> App:
+    """The app after an update; Marathon keeps its service ports."""
     names = [each.name for each in old.networks if each.name]
-    new = update_app(old, definition, partial=not whole, network_name=names[0] if names else network)
+    new = update_app(old, definition, partial=not whole, network_name=names[0] if names else None)
     return keep_service_ports(old, new)
 
 

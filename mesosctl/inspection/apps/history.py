@@ -3,68 +3,100 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from typing import Any
 
 from mesosctl.clients import specs
+from mesosctl.clients.answers import EventAnswer, ShownSpec, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
-from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.frozen import frozen
-from mesosctl.inspection.apps.deployments import in_progress
-from mesosctl.inspection.apps.diff import Difference, differences, masked
-
-Json = dict[str, Any]
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.diff import FieldChange, differences, masked
+from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.marathon_model.answers.status import AppAnswer
 
 CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")
 """The kinds of events that make a version."""
 _FAILURES = ("crashed", "unhealthy", "cancelled")
 
 
-@frozen()
+@frozen(kw_only=True)
 class SpecVersion:
     version: str
     change: str
     """One of `CHANGES`, or "" if the version before it is no longer kept."""
-    differences: tuple[Difference, ...]
+    differences: tuple[FieldChange, ...]
     """From the version before it, each as deep in the definition as it goes, with secrets masked."""
     by: str | None
     failed: bool
     """Whether its instances have crashed or its deployment was cancelled."""
 
 
+@frozen(kw_only=True)
+class AppPast:
+    id: str
+    versions: tuple[SpecVersion, ...]
+    """The newest first, like the events."""
+    events: tuple[Verbatim[EventAnswer], ...]
+    """Those that did not make a version."""
+
+
+def past_of(connection: ClusterConnection, name: str, limit: int) -> AppPast:
+    """Raises NotFound, unless Marathon remembers who destroyed it."""
+    id = absolute(name)
+    try:
+        history = VersionHistory(connection.marathon, find(connection, id))
+        versions = tuple(history.versions(limit))
+        events = [event for event in history.events if event.answer.kind not in (*CHANGES, "deployed")]
+    except NotFound:
+        versions, events = (), connection.marathon.history(id)
+        if not events:
+            raise
+    return AppPast(id=id, versions=versions, events=tuple(events[::-1][:limit]))
+
+
 class VersionHistory:
     """Reads definitions as they are needed, because each takes a request."""
 
-    def __init__(self, marathon: MarathonClient, present: Json) -> None:
+    def __init__(self, marathon: MarathonClient, present: ShownSpec) -> None:
         self._marathon = marathon
-        self._present = present
-        self._definitions: dict[str, Json] = {}
-        self.id = str(present["id"])
-        self.names = specs.versions(marathon, present)
+        self._present = present.spec
+        self._definitions: dict[str, Spec] = {}
+        self.id = present.id
+        self.names = specs.versions(marathon, present.spec)
         """The versions, the newest first."""
         self.events = marathon.history(self.id)
-        self._failed = {event.get("version") for event in self.events if event.get("kind") in _FAILURES}
-        self._failed.add((present.get("lastTaskFailure") or {}).get("version"))
+        self.failed = self._versions_with(*_FAILURES)
+        """The versions whose instances have crashed, or whose deployment was cancelled."""
+        if isinstance(present.answer, AppAnswer) and present.answer.last_task_failure:
+            self.failed.add(present.answer.last_task_failure.version)
 
-    def definition(self, version: str) -> Json:
+    def _versions_with(self, *kinds: str) -> set[str]:
+        return {event.answer.version for event in self.events if event.answer.kind in kinds and event.answer.version}
+
+    def definition(self, version: str) -> Spec:
         if version not in self._definitions:
             self._definitions[version] = specs.at_version(self._marathon, self._present, version)
         return self._definitions[version]
 
     def versions(self, limit: int) -> Iterator[SpecVersion]:
         """The newest first."""
-        made = {event.get("version"): event for event in self.events if event.get("kind") in CHANGES}
+        made = {event.answer.version: event.answer for event in self.events if event.answer.kind in CHANGES}
         for name, earlier in list(zip(self.names, [*self.names[1:], None], strict=False))[:limit]:
-            event, changed, change = made.get(name, {}), list[Difference](), ""
+            event, changed, change = made.get(name, EventAnswer()), list[FieldChange](), ""
             if earlier:
-                before, after = (_without_restart(self.definition(each)) for each in (earlier, name))
+                before, after = _as_written(self.definition(earlier)), _as_written(self.definition(name))
                 changed = list(_leaves("", masked(before, before), masked(after, before)))
                 change = "restarted" if not changed else "scaled" if _same(before, after) else "changed"
-            if event.get("kind") in ("created", "rolled-back") or not change:
-                change = event.get("kind", "")
+            if event.kind in ("created", "rolled-back") or not change:
+                change = event.kind
             yield SpecVersion(
-                name, change, () if change == "created" else tuple(changed), event.get("by"), name in self._failed
+                version=name,
+                change=change,
+                differences=() if change == "created" else tuple(changed),
+                by=event.by,
+                failed=name in self.failed,
             )
 
     def named(self, text: str) -> str:
@@ -81,16 +113,20 @@ class VersionHistory:
         """The newest version that differs from the present one in more than the number of instances.
 
         Versions that failed and were then undone are skipped, so a rollback after a rollback never returns to them.
+        So are those whose deployment never finished.
         Raises MesosctlError if there is none.
         """
         others: list[str] = []
         """The latest versions with one other definition."""
         # Marathon may still have versions of an app with the same id that was destroyed.
-        created = max((event["version"] for event in self.events if event.get("kind") == "created"), default="")
-        for name in (name for name in self.names if name >= created):
+        created = max(self._versions_with("created"), default="")
+        unfinished = self._versions_with("cancelled")
+        for name in (name for name in self.names if name >= created and name not in unfinished):
             definition = self.definition(name)
+            if specs.is_suspended_by_rollback(definition):  # it has never worked
+                continue
             if _same(self._present, definition):
-                if others and not self._failed.intersection(others):
+                if others and not self.failed.intersection(others):
                     break
                 others = []
             elif others and not _same(self.definition(others[0]), definition):
@@ -104,7 +140,7 @@ class VersionHistory:
             )
         return others[0]
 
-    def restored(self, version: str) -> Json:
+    def restored(self, version: str) -> Spec:
         """The definition of a version, with the present number of instances. Raises RefusedError."""
         earlier = self.definition(version)
         if specs.has_volumes(self._present) and not specs.has_volumes(earlier):
@@ -113,32 +149,22 @@ class VersionHistory:
             )
         return _in_place_of(self._present, earlier)
 
-    def roll_back(self, version: str, *, force: bool) -> Deployment:
-        """A deployment of this app alone is replaced even without `force`: it is what the rollback undoes."""
-        definition = self.restored(version)
-        own = [each for each in in_progress(self._marathon, [self.id]) if each.affected == (self.id,)]
-        is_undo = own and self.names[:2] == [own[0].version, version] and not own[0].created
-        if is_undo and specs.instances_of(self.definition(version)) == specs.instances_of(self._present):
-            with suppress(NotFound):  # cancelling keeps the old instances that still run
-                return self._marathon.cancel(own[0].id)
-        return specs.update(self._marathon, self._present, definition, force=force or bool(own), whole=True)
 
-
-def _in_place_of(present: Json, other: Json) -> Json:
+def _in_place_of(present: Spec, other: Spec) -> Spec:
     return specs.replacement(present, specs.with_instances(other, specs.instances_of(present)))
 
 
-def _same(one: Json, other: Json) -> bool:
+def _same(one: Spec, other: Spec) -> bool:
     """Whether two definitions differ at most in the number of instances."""
+    one = _as_written(one)
     return not differences(_in_place_of(one, other), one, whole=True)
 
 
-def _without_restart(definition: Json) -> Json:
-    labels = {name: value for name, value in (definition.get("labels") or {}).items() if name != specs.RESTARTED}
-    return {**specs.definition_of(definition), "labels": labels}
+def _as_written(definition: Spec) -> Spec:
+    return specs.without_labels(specs.definition_of(definition), *specs.OWN_LABELS)
 
 
-def _leaves(path: str, before: Any, after: Any) -> Iterator[Difference]:
+def _leaves(path: str, before: Any, after: Any) -> Iterator[FieldChange]:
     """The differences of two values, such as `env.MODE` rather than `env`."""
     if isinstance(before or {}, dict) and isinstance(after or {}, dict) and (before or after):
         for name in {**(before or {}), **(after or {})}:
@@ -147,4 +173,4 @@ def _leaves(path: str, before: Any, after: Any) -> Iterator[Difference]:
         for number, pair in enumerate(zip(before, after, strict=True)):
             yield from _leaves(f"{path}.{number}", *pair)
     elif before != after:
-        yield Difference(path, before, after)
+        yield FieldChange(path, before, after)

@@ -7,18 +7,18 @@ it comes from the agents.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, Protocol
+from typing import Protocol
 
 from mesosctl.clients import specs
+from mesosctl.clients.answers import LogPart, LogSourceAnswer
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.sandbox import Agents, SandboxError, Tail
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
 from mesosctl.frozen import frozen
+from mesosctl.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
 from mesosctl.transport import TransportError
-
-Json = dict[str, Any]
 
 STREAMS = ("stdout", "stderr")
 RECENT_SECONDS = 600.0
@@ -39,7 +39,24 @@ class LogSource:
 
     @property
     def label(self) -> str:
-        return " ".join(filter(None, (self.task.host, self.task.short, self.container, "crashed" * self.crashed)))
+        parts = (self.task.host, self.task.short, self.container, "crashed" if self.crashed else "")
+        return " ".join(filter(None, parts))
+
+
+@frozen(kw_only=True)
+class FileEnd:
+    name: str
+    source: LogSource
+    lines: tuple[str, ...]
+
+
+@frozen(kw_only=True)
+class LogExcerpt:
+    """The last lines that an instance itself has written."""
+
+    files: tuple[FileEnd, ...] = ()
+    error: MesosctlError | None = None
+    """Why they cannot be read."""
 
 
 class FileTail(Protocol):
@@ -66,21 +83,19 @@ class TaskLogs:
         listed = self._marathon.log_sources(id)
         self._is_served = listed is not None and not self._direct
         try:
-            state = specs.state_of(self._marathon, specs.shown(self._marathon, id), [])
+            state = specs.state_of(self._marathon, specs.shown(self._marathon, id))
         except NotFound:
             if not listed:
                 raise
-            return [_source(each, crashed=False) for each in listed]  # it was destroyed, perhaps by a rollback
+            return [_source(task, crashed=False) for task in listed]  # it was destroyed, perhaps by a rollback
         failure = state.failure
         is_worth_showing = failure and (state.crash_loop or not state.instances or failure.age < RECENT_SECONDS)
         if listed is None:
             ended = [LogSource(failure.instance, "", True, bool(is_worth_showing))] if failure and failure.agent else []
             return [*_present(state), *ended]
-        failed = (
-            each for each in listed if each["ended"] and failure and failure.task in (each["taskId"], each["instance"])
-        )
+        failed = (task for task in listed if task.ended and failure and failure.task in (task.task_id, task.instance))
         crashed = next(failed, None) if is_worth_showing else None
-        return [_source(each, crashed=each is crashed) for each in listed]
+        return [_source(task, crashed=task is crashed) for task in listed]
 
     def reader(self, id: str, task: Instance, name: str) -> FileTail:
         """A file in the sandbox of a task that `sources` has listed."""
@@ -92,20 +107,21 @@ class TaskLogs:
             _ServedTail(self._marathon, id, task, name, at_agent) if self._is_served and name in STREAMS else at_agent()
         )
 
-    def excerpt(self, id: str, instance: Instance) -> list[str]:
-        """A heading and the end of an instance's stderr, or else of its stdout. Or why it cannot be read."""
+    def excerpt(self, id: str, instance: Instance) -> LogExcerpt:
+        """The end of an instance's stdout and stderr: programs disagree on where their last words belong."""
         try:
             sources = self.sources(id)
-            tasks = [each for each in sources if each.task.task in instance.tasks]
-            for name in reversed(STREAMS):
-                for source in tasks or [each for each in sources if each.crashed]:
-                    reader = self.reader(id, source.task, name)
-                    if lines := [*reader.last(EXCERPT_LINES), *reader.end()]:
-                        origin = f"{source.container or source.task.short} on {source.task.host}"
-                        return [f"the end of {name} ({origin}):", *(f"| {line[:EXCERPT_COLUMNS]}" for line in lines)]
+            tasks = [source for source in sources if source.task.task in instance.tasks]
+            chosen = tasks or [source for source in sources if source.crashed]
+            ends = (self._own_end(id, source, name) for source in chosen for name in STREAMS)
+            return LogExcerpt(files=tuple(end for end in ends if end.lines))
         except MesosctlError as error:
-            return [f"its output cannot be read: {error.where + ': ' if error.where else ''}{error.what}"]
-        return []
+            return LogExcerpt(error=error)
+
+    def _own_end(self, id: str, source: LogSource, name: str) -> FileEnd:
+        reader = self.reader(id, source.task, name)
+        own = own_lines([*reader.last(SEARCHED_LINES), *reader.end()])
+        return FileEnd(name=name, source=source, lines=tuple(line[:EXCERPT_COLUMNS] for line in own[-EXCERPT_LINES:]))
 
 
 def explained(error: MesosctlError) -> MesosctlError:
@@ -122,7 +138,7 @@ class _ServedTail:
     def __init__(
         self, marathon: MarathonClient, id: str, task: Instance, name: str, at_agent: Callable[[], Tail]
     ) -> None:
-        self._read: Callable[..., Json] = lambda **position: marathon.log(id, task.task, name, **position)
+        self._read: Callable[..., LogPart] = lambda **position: marathon.log_part(id, task.task, name, **position)
         self._at_agent = at_agent
         self._agent: Tail | None = None
         self._offset: int | None = None
@@ -147,20 +163,20 @@ class _ServedTail:
                 if lines:
                     return lines
                 raise
-            if part["size"] < (self._offset or 0):  # the file was rotated
+            if part.size < (self._offset or 0):  # the file was rotated
                 self._offset, self._rest = 0, ""
                 continue
             lines += self._lines(part)
-            if not part["data"] or part["nextOffset"] >= part["size"]:
+            if not part.data or part.next_offset >= part.size:
                 return lines
 
     def end(self) -> list[str]:
         rest, self._rest = self._rest, ""
         return self._agent.end() if self._agent else [rest] if rest else []
 
-    def _lines(self, part: Json) -> list[str]:
-        self._offset = int(part["nextOffset"])
-        *lines, self._rest = (self._rest + str(part["data"])).split("\n")
+    def _lines(self, part: LogPart) -> list[str]:
+        self._offset = part.next_offset
+        *lines, self._rest = (self._rest + part.data).split("\n")
         return lines
 
     def _instead(self, refusal: MarathonError, read: Callable[[Tail], list[str]]) -> list[str]:
@@ -176,14 +192,14 @@ class _ServedTail:
 def _present(state: AppState) -> list[LogSource]:
     return [
         LogSource(
-            Instance(task, each.state, each.host, (), each.agent, None, False, each.since, each.version),
-            task.removeprefix(f"{each.task}.").partition(".")[0] if each.containers else "",
+            Instance(task, instance.state, instance.host, agent=instance.agent, since=instance.since),
+            task.removeprefix(f"{instance.task}.").partition(".")[0] if instance.containers else "",
         )
-        for each in state.instances
-        for task in each.tasks
+        for instance in state.instances
+        for task in instance.tasks
     ]
 
 
-def _source(listed: Json, *, crashed: bool) -> LogSource:
-    task = Instance(listed["taskId"], "", listed["host"], (), listed["agentId"], None, False, listed["stagedAt"], "")
-    return LogSource(task, listed.get("container") or "", listed["ended"], crashed)
+def _source(listed: LogSourceAnswer, *, crashed: bool) -> LogSource:
+    task = Instance(listed.task_id, "", listed.host, agent=listed.agent_id, since=listed.staged_at)
+    return LogSource(task, listed.container or "", listed.ended, crashed)

@@ -15,7 +15,7 @@ from urllib.parse import urlencode
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent, Master, agent_from, is_of
-from mesosctl.clients.state import Instance, pod_state, states
+from mesosctl.clients.state import Instance, states
 from mesosctl.model import Cluster, Role
 
 Json = dict[str, Any]
@@ -187,9 +187,8 @@ class Overview:
 
 def marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
     """The app or pod, and the instance, of each of Marathon's tasks. Raises MesosctlError."""
-    apps = states(marathon.apps(embed=("tasks",)), []).values()
-    pods = (pod_state(status, [], []) for status in marathon.pods())
-    return {task: (state.id, each) for state in (*apps, *pods) for each in state.instances for task in each.tasks}
+    apps = states((*marathon.apps(embed=("tasks",)), *marathon.pods())).values()
+    return {task: (app.id, instance) for app in apps for instance in app.instances for task in instance.tasks}
 
 
 def selected(

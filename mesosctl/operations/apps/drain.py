@@ -22,7 +22,7 @@ from mesosctl.clients.master import Agent, Master
 from mesosctl.clients.state import waiting
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.inspection.apps.wait import EVERY, DeploymentError
+from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
@@ -108,7 +108,7 @@ class Drain:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(each.hostname == successor for each in agents):
             agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
-        own = self._marathon.info().get("frameworkId") if self._marathon else None
+        own = self._marathon.framework_id() if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
         original = self._original_counts(current)
         moves = drain_plan.moves(agent, agents, current, original, waits_for_room=self._waits_for_room)

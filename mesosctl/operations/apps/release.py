@@ -1,162 +1,219 @@
-"""Carries out the plan of `app apply`, and takes it back.
-
-All apps go into one deployment, which Marathon accepts or refuses as a whole and orders by their dependencies. Each
-pod needs its own, so a plan with dependencies on or of pods has several waves.
-
-Cancelling a deployment is the best way back, because the old instances that still run are kept. It also destroys what
-the deployment created. So whatever has persistent volumes is first created without instances: cancelling then suspends
-it, even if someone else cancels.
-"""
+"""The release of several apps, pods and groups: it is sent wave by wave, judged, and rolled back if it fails."""
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Sequence
-from contextlib import suppress
-from enum import StrEnum
-from typing import Any
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
 
 from mesosctl.clients import specs
-from mesosctl.clients.errors import NotFound, Unavailable
-from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.deployments import refuse_locked
-from mesosctl.inspection.apps.diff import differences
-from mesosctl.inspection.apps.wait import follow
-from mesosctl.operations.apps.apply_plan import ApplyPlan, GroupChange, SpecChange
-from mesosctl.transport import TransportError
+from mesosctl.inspection.apps import waiting
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.judgement import ReleaseFailed
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
+from mesosctl.operations.apps.admission import known_unserved
+from mesosctl.operations.apps.events import (
+    Advice,
+    AppReport,
+    DeploymentSent,
+    EmitAppEvent,
+    LeftRunning,
+    Reached,
+    RollbackBegan,
+    RollbackEnded,
+    RollbackResult,
+)
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange
+from mesosctl.operations.apps.release_plan import ReleasePlan
+from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, patiently
+from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback
+from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 
-Json = dict[str, Any]
-
-LEADER_SECONDS = 60.0
-"""How long a rollback waits for a Marathon that answers."""
-
-
-class Fate(StrEnum):
-    """What a rollback has done with an app or a pod."""
-
-    RESTORED = "restored"
-    DESTROYED = "destroyed"
-    """It was new."""
-    SUSPENDED = "suspended"
-    """It was new, and has persistent volumes."""
-    KEPT = "kept"
-    """The release gave it persistent volumes, which the previous definition would release."""
-    SUPERSEDED = "superseded"
-    """Someone else has changed it since."""
+_RESULTS = {
+    RollbackResult.RESTORED: "is rolled back",
+    RollbackResult.DESTROYED: "was new, and is now destroyed",
+    RollbackResult.SUSPENDED: "was new, and is now suspended to keep its volumes; the next apply resumes it",
+    RollbackResult.KEPT: "was not rolled back, because that would release its new volumes",
+    RollbackResult.SUPERSEDED: "was not rolled back, because someone else has changed it",
+}
 
 
-class AppRelease:
-    def __init__(self, marathon: MarathonClient, plan: ApplyPlan) -> None:
-        self._marathon = marathon
+class AppsRelease:
+    """With `creates_only`, as for `app run`, a new app gets its instances in the request that creates it."""
+
+    def __init__(
+        self,
+        plan: ReleasePlan,
+        connection: ClusterConnection,
+        emit: EmitAppEvent,
+        options: WaitOptions,
+        *,
+        title: str,
+        force: bool,
+        rolls_back: bool,
+        creates_only: bool = False,
+    ) -> None:
         self._plan = plan
-        self._groups: list[GroupChange] = []
-        self._prepared: list[SpecChange] = []
-        """Those that were created without instances."""
-        self.sent: list[tuple[Deployment, Sequence[SpecChange]]] = []
-        self.fates: dict[str, Fate] = {}
-        self.undoing: list[Deployment] = []
-        """The deployments of the rollback."""
+        self._connection = connection
+        self._emit = emit
+        self._options = options
+        self._title = title
+        self._rolls_back = rolls_back
+        self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
+        self.tracker = DeploymentTracker(
+            connection,
+            emit,
+            options,
+            known_unserved=known_unserved(plan.verdict),
+            asked_for_none={change.id for change in plan.changes if change.asks_for_none},
+        )
 
-    @property
-    def has_changed(self) -> bool:
-        return bool(self._groups or self._prepared or self.sent)
-
-    def start(self, *, force: bool) -> None:
-        """Prepare for `send`. Raises Locked before the first change, and any refusal of Marathon; see `has_changed`."""
-        changes = self._plan.changes
-        if not force:
-            refuse_locked(self._marathon, [*(each.id for each in changes), *(each["id"] for each in self._plan.pruned)])
-        for group in self._plan.groups:
-            self._marathon.set_dependencies(group.id, group.after, force=force)
-            self._groups.append(group)
-        for change in changes:
-            if change.before is None and specs.has_volumes(change.after) and specs.instances_of(change.after):
-                self._prepare(change)
-
-    def send(self, changes: Sequence[SpecChange], *, force: bool) -> None:
-        """Begin the deployments of these changes. Raises any refusal of Marathon."""
-        if apps := [each for each in changes if not specs.is_pod(each.after)]:
-            self.sent.append((self._marathon.replace_apps([each.after for each in apps], force=force), apps))
-        for change in changes:
-            if specs.is_pod(change.after):
-                exists = change.before is not None or change in self._prepared
-                send = self._marathon.update_pod if exists else self._marathon.create_pod
-                self.sent.append((send(change.after, force=force), [change]))
-
-    def roll_back(self, sleep: Callable[[float], None] = time.sleep) -> None:
-        """Send what undoes the changes, and set `fates` and `undoing`. Raises MesosctlError."""
-        end = time.monotonic() + LEADER_SECONDS
-        while True:
-            try:
-                return self._roll_back()
-            except (TransportError, Unavailable):
-                if time.monotonic() > end:
-                    raise
-                sleep(1.0)
-
-    def _prepare(self, change: SpecChange) -> None:
-        create = self._marathon.create_pod if specs.is_pod(change.after) else self._marathon.create
-        deployment = create(specs.with_instances(change.after, 0))
-        self._prepared.append(change)
-        for _ in follow(self._marathon, [change.id], [deployment], timeout=LEADER_SECONDS):
-            pass
-
-    def _roll_back(self) -> None:
-        """May be repeated: it looks at what Marathon has."""
-        for deployment, changes in reversed(self.sent):
-            if any(each.id in self.fates for each in changes) or not self._cancel(deployment, changes):
-                for change in changes:
-                    if change.id not in self.fates:
-                        self.fates[change.id] = self._undo(change, deployment)
-        started = {change.id for _, changes in self.sent for change in changes}
-        for change in self._prepared:
-            if change.id not in started and change.id not in self.fates:  # it never had an instance, nor a volume
-                with suppress(NotFound):
-                    self.undoing.append(specs.destroy(self._marathon, change.after, force=True))
-                self.fates[change.id] = Fate.DESTROYED
-        for group in reversed(self._groups):
-            if group.after != (group.before or ()):
-                with suppress(NotFound):
-                    self._marathon.group(group.id)
-                    self._marathon.set_dependencies(group.id, group.before or ())
-
-    def _cancel(self, deployment: Deployment, changes: Sequence[SpecChange]) -> bool:
-        """Returns False if the deployment has ended, or must not be undone as a whole."""
-        fates = {each.id: _fate(each) for each in changes}
-        unprepared = (each for each in changes if fates[each.id] is Fate.SUSPENDED and each not in self._prepared)
-        if Fate.KEPT in fates.values() or any(unprepared):
-            return False
+    def deploy(self) -> None:
+        """Raises MesosctlError, which says what has been rolled back."""
         try:
-            self.undoing.append(self._marathon.cancel(deployment.id))
-        except NotFound:
-            return False
-        self.fates |= fates
-        return True
+            with self._sending():
+                self._requests.prepare()
+            for wave in self._plan.waves:
+                with self._sending():
+                    for deployment, changes in self._requests.send(wave):
+                        self._emit(DeploymentSent(deployment=deployment.id, ids=tuple(change.id for change in changes)))
+                self._await_sent(is_last=wave is self._plan.waves[-1])
+        except KeyboardInterrupt:
+            self._advise_after_interrupt()
+            raise
 
-    def _undo(self, change: SpecChange, deployment: Deployment) -> Fate:
-        fate = _fate(change)
+    def await_unchanged(self, reached: Reached, *, reports_all: bool = False) -> None:
+        """An app that matches its file may still be deploying or broken, after an earlier run that did not go back."""
+        unchanged = {change.id: change.after for change in self._plan.of_kind(ChangeKind.NONE)}
+        goal = WaitGoal(unserved=self.tracker.judgement(unchanged).unserved)
+        awaited = {
+            id: unchanged[id]
+            for id, app in waiting.look(self._connection.marathon, unchanged).items()
+            if reports_all or app.deployments or app.crash_loop or not app.ready or goal.awaited_urls(app)
+        }
+        if not awaited:
+            return
         try:
-            present = specs.current(self._marathon, change.id)
-        except NotFound:
-            return fate if fate is Fate.DESTROYED else Fate.SUPERSEDED
-        earlier = specs.definition_of(change.before) if change.before else specs.with_instances(change.after, 0)
-        if present.get("version") != deployment.version and differences(change.after, present, whole=True):
-            is_back = fate is not Fate.DESTROYED and not differences(earlier, present, whole=True)
-            return fate if is_back else Fate.SUPERSEDED
-        if fate is Fate.DESTROYED:
-            self.undoing.append(specs.destroy(self._marathon, present, force=True))
-        elif fate is not Fate.KEPT:
-            self.undoing.append(specs.update(self._marathon, present, earlier, force=True, whole=True))
-        return fate
+            self.tracker.judge(awaited, [], f"wait for {', '.join(awaited)}", steady=waiting.EVERY)
+        except DeploymentError as error:
+            id = error.id if isinstance(error, ReleaseFailed) else next(iter(awaited))
+            history = self._connection.command(f"history {id}")
+            fix = f"this run did not change it, so nothing was rolled back; see: {history}"
+            raise MesosctlError(error.what, fix=fix) from None
+        self.tracker.report(list(awaited), reached)
+
+    @contextmanager
+    def _sending(self) -> Iterator[None]:
+        """Marathon may refuse a request despite its verdict, if someone else has changed something since."""
+        try:
+            yield
+        except MesosctlError as error:
+            if is_uncertain(error):
+                fix = "Marathon may have accepted part of the release. Run the command again to complete it"
+                raise MesosctlError(error.what, where=error.where, fix=fix) from None
+            if self._requests.has_changed:
+                raise self._rolled_back(error) from None
+            raise
+
+    def _await_sent(self, *, is_last: bool) -> None:
+        deployments = [deployment for deployment, _ in self._requests.sent]
+        title = f"{self._title}, deployment {', '.join(deployment.id for deployment in deployments)}"
+        if not self._options.wait:
+            if is_last:
+                self._emit(LeftRunning(title=title))
+            return
+        sent_ids = {change.id for _, changes in self._requests.sent for change in changes}
+        sent = [change for change in self._plan.released if change.id in sent_ids]
+        steady = self._options.stable if is_last and any(map(_starts_new_code, sent)) else 0.0
+        try:
+            self.tracker.judge({change.id: change.after for change in sent}, deployments, title, steady=steady)
+        except DeploymentReplaced as error:
+            fix = f"nothing was rolled back; see: {self._connection.command('list')}"
+            raise MesosctlError(error.what, fix=fix) from None
+        except DeploymentError as error:
+            raise (self._rolled_back(error) if self._rolls_back else self._left_in_place(error)) from None
+        if is_last:
+            self.tracker.report([change.id for change in sent], Reached.DEPLOYED)
+
+    def _rolled_back(self, cause: MesosctlError) -> MesosctlError:
+        """Roll back. Returns the error that ends the command."""
+        requests = self._requests
+        try:
+            secrets = patiently(lambda: self._plan.secret_undo.apply(self._connection.marathon))
+            patiently(requests.roll_back)
+            self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
+            reports = self._await_rollback() if self._options.wait else ()
+        except MesosctlError as error:
+            self._emit(RollbackEnded(is_complete=False))
+            return incomplete_rollback(self._connection, cause, error)
+        is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
+        self._emit(RollbackEnded(is_complete=is_complete and are_restored(secrets), reports=reports))
+        summaries = {
+            report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
+        }
+        lines = [f"{id} {self._described(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
+        return completed_rollback(cause, [*(secret.text for secret in secrets), *lines])
+
+    def _described(self, id: str) -> str:
+        result = self._requests.results[id]
+        was_resumed = any(change.id == id and change.resumes for change in self._plan.changes)
+        if was_resumed and result is RollbackResult.RESTORED:
+            return "is suspended again to keep its volumes; the next apply resumes it"
+        return _RESULTS[result]
+
+    def _await_rollback(self) -> tuple[AppReport, ...]:
+        results, undoing = self._requests.results, self._requests.undoing
+        reports: tuple[AppReport, ...] = ()
+        if kept := [id for id in results if results[id] in (RollbackResult.RESTORED, RollbackResult.SUSPENDED)]:
+            judgement = self.tracker.judgement({change.id: change.before for change in self._plan.released})
+            self.tracker.watch(kept, undoing, f"roll back {', '.join(kept)}", WaitGoal(), judgement=judgement)
+            reports = self.tracker.rolled_back_states()
+        if gone := [id for id in results if results[id] is RollbackResult.DESTROYED]:
+            self.tracker.watch(gone, undoing, "", WaitGoal(gone=True))
+        return reports
+
+    def _left_in_place(self, cause: DeploymentError) -> MesosctlError:
+        advice = f"{cause.fix}\n  " if cause.fix else ""
+        return MesosctlError(cause.what, fix=f"{advice}The release stays in place. {self._ways_forward()}")
+
+    def _advise_after_interrupt(self) -> None:
+        if self._requests.results:
+            text = f"The rollback continues in Marathon; see: {self._connection.command('list')}"
+        elif self._requests.sent:
+            deployments = ", ".join(deployment.id for deployment, _ in self._requests.sent)
+            text = f"Nothing is rolled back: the deployment {deployments} continues.\n  {self._ways_forward()}"
+        else:
+            return
+        self._emit(Advice(text=f"\n{text}"))
+
+    def _ways_forward(self) -> str:
+        """What to do about a release that this command leaves in place."""
+        last = self.tracker.last
+        if last.steps or not last.apps:
+            ways_back = [f"cancel {deployment.id}" for deployment, _ in self._requests.sent]
+        else:
+            ways_back = [f"rollback {change.id}" for change in self._plan.of_kind(ChangeKind.UPDATE)]
+        commands = "".join(f"\n    {self._connection.command(words)}" for words in ways_back)
+        return "Run the command again to follow it." + (f" To roll back:{commands}" if commands else "")
 
 
-def is_uncertain(error: MesosctlError) -> bool:
-    """Whether Marathon may have made a change although the request failed."""
-    return isinstance(error, TransportError | Unavailable)
+def are_restored(secrets: Sequence[SecretRollback]) -> bool:
+    return all(secret.fate is SecretFate.RESTORED for secret in secrets)
 
 
-def _fate(change: SpecChange) -> Fate:
-    if change.before is None:
-        return Fate.SUSPENDED if specs.has_volumes(change.after) else Fate.DESTROYED
-    return Fate.KEPT if specs.has_volumes(change.after) and not specs.has_volumes(change.before) else Fate.RESTORED
+def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
+    """The error of a failed release, with a line for each thing that was taken back."""
+    is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
+    what = "\n  ".join([cause.what, *lines])
+    return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)  # its fix is to keep waiting
+
+
+def incomplete_rollback(connection: ClusterConnection, cause: MesosctlError, error: MesosctlError) -> MesosctlError:
+    what = f"{cause.what}\n  the rollback did not complete: {error.what}"
+    return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.command('list')}")
+
+
+def _starts_new_code(change: SpecChange) -> bool:
+    """Scaling up from nothing counts: no running instance vouches for the definition."""
+    is_proven = change.kind is ChangeKind.SCALE and specs.instances_of(change.before) > 0
+    return specs.instances_of(change.after) > 0 and not is_proven

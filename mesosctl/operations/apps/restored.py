@@ -10,7 +10,7 @@ from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection.apps.wait import look
+from mesosctl.inspection.apps.waiting import look
 from mesosctl.tasks.refusal import SHOWN
 from mesosctl.text import plural
 from mesosctl.transport import TransportError

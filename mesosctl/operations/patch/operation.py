@@ -109,7 +109,7 @@ def _occupancy(context: Context, hosts: Sequence[Host]) -> Occupancy:
         master = apis.master()
         marathon = apis.marathon if context.cluster.with_role(Role.MARATHON) else None
         running, runs = (workloads.read(marathon), runs_by_host(marathon)) if marathon else ({}, {})
-        own = marathon.info().get("frameworkId") if marathon else None
+        own = marathon.framework_id() if marathon else None
         others = {
             agent_id: tuple(name for id, name in frameworks.items() if id != own)
             for agent_id, frameworks in master.frameworks_by_agent().items()

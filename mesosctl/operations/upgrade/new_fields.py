@@ -25,7 +25,7 @@ _LOSSES = {
 def losses(marathon: MarathonClient) -> list[str]:
     """A warning for each new feature that is in use. A rollback must also work while Marathon is down."""
     try:
-        specs = [*marathon.apps(), *(status["spec"] for status in marathon.pods())]
+        specs = marathon.definitions()
     except MesosctlError as error:
         return [f"cannot check whether apps use fields that the previous version ignores: {error.what}"]
     users: dict[str, dict[str, None]] = {}
@@ -38,7 +38,7 @@ def losses(marathon: MarathonClient) -> list[str]:
 def lost_jobs(marathon: MarathonClient) -> list[str]:
     """A warning if there are jobs, for a previous version without them."""
     try:
-        ids = [job["id"] for job in JobClient(marathon).jobs()]
+        ids = [job.id for job in JobClient(marathon).jobs()]
     except NoJobsError:
         return []
     except MesosctlError as error:

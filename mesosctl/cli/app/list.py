@@ -1,0 +1,62 @@
+"""`mesosctl app list`. Its document has the `apps` as Marathon shows them, and the status of the `pods`."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Sequence
+
+import click
+
+from mesosctl.cli.common import output_option, table
+from mesosctl.cli.connection import connection_options
+from mesosctl.cli.layout import say
+from mesosctl.cli.output import render
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.listing import ListedApp, list_apps
+from mesosctl.text import plural, printable
+
+_HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")
+
+
+@click.command("list")
+@click.option("-l", "--label", metavar="SELECTOR", help="Only apps with matching labels: a, a==b, a!=b, a in (b, c).")
+@click.option("--id", "part", metavar="TEXT", help="Only apps whose id contains this text.")
+@output_option
+@connection_options
+def list_(label: str | None, part: str | None, output: str, connection: ClusterConnection) -> None:
+    """List the apps and pods, and why one is failing, waiting, unhealthy or not served."""
+    render(list_apps(connection, label=label, part=part), output, text=_show, document=_document)
+
+
+def _document(apps: Sequence[ListedApp]) -> dict[str, object]:
+    return {f"{kind}s": [app.document for app in apps if app.kind == kind] for kind in ("app", "pod")}
+
+
+def _show(apps: Sequence[ListedApp]) -> None:
+    if not apps:
+        say("no apps")
+        return
+    apps = sorted(apps, key=lambda app: app.state.id)
+    rows = [_HEADING, *map(_row, apps)]
+    used = sum(max(len(row[column]) for row in rows) + 2 for column in range(len(_HEADING) - 1))
+    room = max(shutil.get_terminal_size((120, 40)).columns - used, 20)
+    table([(*row[:-1], _cut(printable(row[-1]), room)) for row in rows])
+    if notes := [_note(app) for app in apps if app.state.cause or app.state.progress]:
+        say("\n".join(["", *notes]))
+
+
+def _row(app: ListedApp) -> tuple[str, ...]:
+    state = app.state
+    healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
+    instances = f"{len(state.instances) - state.staged - state.outdated}/{state.wanted}"
+    return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
+
+
+def _note(app: ListedApp) -> str:
+    state = app.state
+    old = f" ({plural(state.outdated, 'old instance')} still running)" if state.outdated else ""
+    return f"{state.id}: {state.cause or state.progress}{old}"
+
+
+def _cut(text: str, room: int) -> str:
+    return text if len(text) <= room else f"{text[: room - 1]}…"

@@ -1,0 +1,65 @@
+"""The options that the commands which change apps share."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import Callable
+from typing import Any, TypeVar
+
+import click
+
+from mesosctl.cli.common import dry_run_option
+from mesosctl.cli.connection import connection_options
+from mesosctl.operations.apps.tracking import WaitOptions
+
+Function = TypeVar("Function", bound=Callable[..., Any])
+
+_DEFAULTS = WaitOptions()
+
+force_option = click.option("-f", "--force", is_flag=True, help="Replace a deployment that is in progress.")
+rollback_option = click.option(
+    "--rollback/--no-rollback", default=True, show_default=True, help="Undo a release that fails."
+)
+
+
+def _seconds_option(name: str, default: float, help: str, minimum: float = 0) -> Callable[[Any], Any]:
+    seconds = click.FloatRange(min=minimum)
+    return click.option(name, type=seconds, default=default, show_default=True, metavar="SECONDS", help=help)
+
+
+_patience_option = _seconds_option(
+    "--patience",
+    _DEFAULTS.patience,
+    "How long an instance may stay unplaced or unserved, or unhealthy beyond its check's grace period and interval.",
+)
+_stable_option = _seconds_option(
+    "--stable", _DEFAULTS.stable, "How long the new instances must keep running before the release has succeeded."
+)
+_timeout_option = _seconds_option("--timeout", _DEFAULTS.timeout, "How long to wait for the deployment.", minimum=0.1)
+_quiet_option = click.option("-q", "--quiet", is_flag=True, help="Print only errors and warnings.")
+_wait_option = click.option(
+    "--wait/--no-wait", default=True, show_default=True, help="Return when the deployment is complete."
+)
+
+
+def waiting_options(function: Function) -> Function:
+    """Adds --timeout, --quiet and the connection. The command gets `options: WaitOptions`, `quiet` and `connection`."""
+
+    @functools.wraps(function)
+    def inject(*args: Any, **kwargs: Any) -> Any:
+        given = {name: kwargs.pop(name) for name in ("wait", "timeout", "patience", "stable") if name in kwargs}
+        return function(*args, options=WaitOptions(**given), **kwargs)
+
+    decorated: Function = _timeout_option(_quiet_option(connection_options(inject)))
+    return decorated
+
+
+def deployment_options(function: Function) -> Function:
+    """`waiting_options` for a command that changes something. It also gets `dry_run`."""
+    return dry_run_option(_wait_option(waiting_options(function)))
+
+
+def release_options(function: Function) -> Function:
+    """`deployment_options` for a command that starts new instances, which are judged."""
+    decorated: Function = _patience_option(_stable_option(deployment_options(function)))
+    return decorated

@@ -1,0 +1,111 @@
+"""`mesosctl app rollback` and `cancel`: the ways back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import click
+
+from mesosctl.cli import outcome
+from mesosctl.cli.app.options import deployment_options, force_option, release_options
+from mesosctl.cli.common import yes_option
+from mesosctl.cli.connection import id_argument
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.apps import AppsView, Fields, will
+from mesosctl.cli.output.diffs import show_diff
+from mesosctl.cli.output.operation import perform
+from mesosctl.cli.output.times import ago
+from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.apps.events import AppsOutcome
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange
+from mesosctl.operations.apps.rollback import AppRollbackPlan, CancelDeployment, CancelPlan, RollBackApp
+from mesosctl.operations.apps.tracking import WaitOptions
+
+_EFFECTS_OF_CANCELLING = {
+    ChangeKind.ROLLBACK: "be rolled back to its previous definition and number of instances",
+    ChangeKind.CANCEL: "keep the new definition; old instances will run until they exit or are restarted",
+    ChangeKind.DESTROY: "be destroyed, because this deployment created it",
+}
+
+
+@click.command(short_help="Roll an app back to its previous version.")
+@outcome.documented("app rollback")
+@id_argument
+@click.option("--to", metavar="VERSION", help="A version of `app history`, or a part that only it contains.")
+@accept_mistake_option
+@force_option
+@release_options
+def rollback(
+    id: str,
+    to: str | None,
+    accepted: tuple[str, ...],
+    force: bool,
+    dry_run: bool,
+    options: WaitOptions,
+    quiet: bool,
+    connection: ClusterConnection,
+) -> ExitCode:
+    """Roll an app or a pod back to its previous version, and keep the number of instances.
+
+    Scalings and restarts do not count as versions, nor does a release that never finished, or failed and was undone. A
+    deployment of this app that is in progress is replaced. The result is judged as by `app apply`.
+    """
+    operation = RollBackApp(name=id, to=to, options=options, force=force, accepted=accepted)
+    return perform(operation, AppRollbackView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
+
+
+class AppRollbackView(AppsView[AppRollbackPlan]):
+    def show_change(self, plan: AppRollbackPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        if not plan.pending:
+            say(f"{change.id} already has the definition of version {plan.version}")
+            return False
+        say(f"{change.id} {will(dry_run)} be rolled back to version {plan.version}{ago(plan.version)}:")
+        show_diff(line for line in change.diff[2:] if dry_run or line[0] in "+-")
+        return True
+
+    def own_app_fields(self, plan: AppRollbackPlan, change: SpecChange) -> Fields:
+        return {"version": plan.version}
+
+
+@click.command(short_help="Cancel a deployment, and roll back its changes.")
+@outcome.documented("app cancel")
+@id_argument
+@click.option("--keep", is_flag=True, help="Do not roll back: keep the new definition, and all instances as they are.")
+@yes_option
+@deployment_options
+def cancel(
+    id: str, keep: bool, yes: bool, dry_run: bool, options: WaitOptions, quiet: bool, connection: ClusterConnection
+) -> ExitCode:
+    """Cancel the deployment of an app or a pod, or the deployment with this id, and roll back its changes.
+
+    Old instances that are still running are kept. Apps that the deployment created are destroyed, unless they have
+    persistent volumes. Asks first if it destroys an app, or if the deployment also changes others.
+    """
+    operation = CancelDeployment(name=id, keeps=keep, options=options)
+    view = CancelView(quiet=quiet, suggest=connection.command)
+    return perform(operation, view, connection, dry_run=dry_run, yes=yes, quiet=quiet)
+
+
+class CancelView(AppsView[CancelPlan]):
+    def __init__(self, *, quiet: bool, suggest: Callable[[str], str]) -> None:
+        super().__init__(quiet=quiet)
+        self._suggest = suggest
+        self._abandoned: str | None = None
+
+    def show_plan(self, plan: CancelPlan, *, dry_run: bool) -> None:
+        self._abandoned = plan.deployment if plan.keeps else None
+        if not plan.deployment:
+            self.tell(
+                f"{plan.id} is not being deployed; to undo its last change: {self._suggest(f'rollback {plan.id}')}"
+            )
+        super().show_plan(plan, dry_run=dry_run)
+
+    def show_change(self, plan: CancelPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        say(f"{change.id} {will(dry_run)} {_EFFECTS_OF_CANCELLING[change.kind]}")
+        return False
+
+    def show_outcome(self, outcome: AppsOutcome) -> None:
+        if self._abandoned:
+            self.tell(f"✔ the deployment {self._abandoned} is cancelled", "green")

@@ -1,0 +1,176 @@
+"""Progress of a deployment: a live table on a terminal, plain lines elsewhere."""
+
+from __future__ import annotations
+
+import re
+import sys
+import time
+from collections.abc import Collection, Mapping
+from typing import TYPE_CHECKING
+
+from mesosctl.cli.display import lively
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.app_access import excerpt_lines
+from mesosctl.inspection.apps.logs import LogExcerpt
+from mesosctl.inspection.apps.waiting import Snapshot
+from mesosctl.marathon_model.answers.diagnosis import WaitsFor
+from mesosctl.marathon_model.answers.serving import UrlState
+from mesosctl.text import printable
+
+if TYPE_CHECKING:
+    from rich.console import RenderableType
+    from rich.live import Live
+
+    from mesosctl.clients.state import AppState
+
+BAR = 20
+"""Characters of the bar of an app."""
+
+
+class ProgressDisplay:
+    """Shows one deployment, from its creation until `close`."""
+
+    def __init__(self, title: str, ids: Collection[str], *, quiet: bool) -> None:
+        self._excerpts: dict[str, LogExcerpt] = {}
+        """Those that are printed only if the deployment fails."""
+        self._live: Live | None = None
+        self._display: AppBoard | AppLines | None = None
+        if quiet:
+            return
+        if lively(sys.stdout):
+            from rich import console, live
+
+            self._display = AppBoard(title, ids, self._excerpts)
+            screen = console.Console(file=sys.stdout)
+            self._live = live.Live(
+                get_renderable=self._display.draw, console=screen, refresh_per_second=6, transient=True
+            )
+            self._live.start()
+        else:
+            say(title)
+            self._display = AppLines()
+
+    def show(self, snapshot: Snapshot) -> None:
+        if self._display:
+            self._display.show(snapshot)
+
+    def explain(self, id: str, excerpt: LogExcerpt) -> None:
+        if isinstance(self._display, AppLines):
+            show_excerpt(id, excerpt)
+        else:
+            self._excerpts[id] = excerpt
+
+    def close(self, *, succeeded: bool) -> None:
+        if self._live:
+            self._live.stop()  # which erases the table
+        for id, excerpt in () if succeeded else self._excerpts.items():
+            show_excerpt(id, excerpt)
+
+
+def show_excerpt(id: str, excerpt: LogExcerpt) -> None:
+    for heading, lines in excerpt_lines(excerpt):
+        say("\n  ".join([f"{id}: {heading}", *lines]), err=True)
+
+
+class AppLines:
+    """A line for each thing that has changed."""
+
+    def __init__(self) -> None:
+        self._said: dict[str, str] = {}
+
+    def show(self, snapshot: Snapshot) -> None:
+        for id, app in snapshot.apps.items():
+            failure = snapshot.failure(app)
+            if not (failure and app.crash_loop):  # instances come and go
+                self._say(id, f"{id}: {app.summary}")
+            if delay := _delay(snapshot, app):
+                self._say(f"{id} waits", f"{id}: {delay}", key=re.sub(r"\d+", "", delay))
+            if failure:
+                self._say(f"{id} failed", f"{id}: {snapshot.crashes(app)}", key=failure.task)
+        self._say("", f"Marathon is not responding: {snapshot.outage}" if snapshot.outage else "")
+
+    def _say(self, about: str, line: str, key: str = "") -> None:
+        """`key` stands for a line in which times and counts keep changing."""
+        if self._said.get(about, "") != (key or line):
+            self._said[about] = key or line
+            if line:
+                say(line)
+
+
+def _delay(snapshot: Snapshot, app: AppState) -> str:
+    """What the app waits for, unless that is a crash or only takes a moment."""
+    if obstacle := snapshot.obstacle(app):
+        return obstacle if app.status == "unhealthy" else f"an instance is waiting: {obstacle}"
+    if app.waits_for == WaitsFor.OTHER_APPS:
+        return "" if app.ready else app.progress  # one that has had its turn does not depend on the later ones
+    if app.ready and (unserved := app.required_urls(UrlState.NOT_SERVED)):
+        return f"{unserved[0].url or 'a port'} is not served: {unserved[0].message}"
+    return app.progress if app.waits_for in (WaitsFor.HEALTH_CHECK, WaitsFor.READINESS_CHECK) else ""
+
+
+class AppBoard:
+    """A row for each app, followed by what delays it."""
+
+    def __init__(self, title: str, ids: Collection[str], excerpts: Mapping[str, LogExcerpt]) -> None:
+        self._title = title
+        self._ids = tuple(ids)
+        self._begun = time.monotonic()
+        self._snapshot = Snapshot({})
+        self._excerpts = excerpts
+
+    def show(self, snapshot: Snapshot) -> None:
+        self._snapshot = snapshot
+
+    def draw(self) -> RenderableType:
+        from rich.console import Group
+        from rich.table import Table
+        from rich.text import Text
+
+        from mesosctl.cli.live import clock
+
+        snapshot = self._snapshot
+        head = Text(no_wrap=True, overflow="ellipsis")
+        head.append(self._title, style="bold").append(f"   {clock(time.monotonic() - self._begun)}")
+        if snapshot.steps:
+            head.append(f"   step {snapshot.step} of {snapshot.steps}", style="bright_black")
+            head.append(f"   {', '.join(snapshot.actions)}", style="bright_black")
+        table = Table(box=None, padding=(0, 2, 0, 0), show_header=False)
+        notes = []
+        for id in self._ids:
+            app = snapshot.apps.get(id)
+            if app is None:
+                table.add_row(id, "", Text("·", style="bright_black"))
+                continue
+            table.add_row(id, _bar(app), app.summary)
+            if delay := _delay(snapshot, app):
+                notes.append((f"{id}: {delay}", "yellow"))
+            if crashes := snapshot.crashes(app):
+                notes.append((f"{id}: {crashes}", "red"))
+            for heading, lines in excerpt_lines(self._excerpts.get(id, LogExcerpt())):
+                notes += [(f"  {line}", "") for line in (heading, *lines)]
+        if snapshot.outage:
+            notes.append((f"Marathon is not responding: {snapshot.outage}", "yellow"))
+        return Group(head, table, *(Text(printable(note), style=style) for note, style in notes), Text())
+
+
+def _bar(app: AppState) -> RenderableType:
+    """A bar: healthy instances green, running ones cyan, staged ones yellow, missing ones as dots."""
+    from rich.text import Text
+
+    total = max(app.wanted, len(app.instances), 1)
+    good = app.healthy if app.checked else app.running
+    text = Text()
+    drawn = 0
+    upto = 0
+    for count, style, mark in (
+        (good, "green", "━"),
+        (max(app.running - good - app.unhealthy, 0), "cyan", "━"),
+        (app.unhealthy, "red", "━"),
+        (app.staged, "yellow", "━"),
+        (app.outdated, "bright_black", "━"),
+    ):
+        upto += count
+        width = min(BAR, round(BAR * upto / total)) - drawn
+        text.append(mark * max(width, 0), style=style)
+        drawn += max(width, 0)
+    return text.append("·" * (BAR - drawn), style="bright_black")

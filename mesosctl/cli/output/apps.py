@@ -1,0 +1,184 @@
+"""The view that all operations on apps share: the verdict, the progress, the result, and the document."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+import click
+
+from mesosctl.cli.holdings import holdings_document, release_lines, task_lines
+from mesosctl.cli.layout import say
+from mesosctl.cli.output.app_access import access_lines, warning_lines
+from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
+from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.output.times import age_of
+from mesosctl.cli.output.verdict import show_consequences, show_warnings, verdict_document
+from mesosctl.inspection.apps.deployments import RunningDeployment
+from mesosctl.inspection.apps.waiting import Snapshot
+from mesosctl.operations.apps.events import (
+    Advice,
+    AppEvent,
+    AppReport,
+    AppsOutcome,
+    CrashOutput,
+    DeploymentSent,
+    LeftRunning,
+    ReleaseHasFailed,
+    RollbackBegan,
+    RollbackEnded,
+    WatchBegan,
+    WatchEnded,
+)
+from mesosctl.operations.apps.plans import AnyPlan, DestructionLosses, SpecChange
+
+Fields = dict[str, object]
+
+
+class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
+    """A command's view says what its plan does to each app, and adds its own fields to the document."""
+
+    def __init__(self, *, quiet: bool) -> None:
+        self.quiet = quiet
+        self._progress: ProgressDisplay | None = None
+
+    def show_changes(self, plan: AnyPlan, *, dry_run: bool) -> None:
+        """Unless the command is quiet."""
+        for change in plan.changes:
+            if self.show_change(plan, change, dry_run=dry_run):
+                show_consequences(plan.verdict, change.id, dry_run=dry_run)
+
+    def show_change(self, plan: AnyPlan, change: SpecChange, *, dry_run: bool) -> bool:
+        """Returns whether it has printed a line, below which the consequences belong."""
+        return False
+
+    def own_fields(self, plan: AnyPlan) -> Fields:
+        return {}
+
+    def own_app_fields(self, plan: AnyPlan, change: SpecChange) -> Fields:
+        return {}
+
+    def tell(self, line: str, colour: str | None = None) -> None:
+        if not self.quiet:
+            say(line, colour=colour)
+
+    def show_plan(self, plan: AnyPlan, *, dry_run: bool) -> None:
+        if plan.verdict.refusals:  # nothing would happen, and the error says why
+            return
+        if dry_run or plan.question or not self.quiet:
+            self.show_changes(plan, dry_run=dry_run)
+        if plan.losses:
+            _show_losses(plan.losses)
+        show_warnings(plan.verdict, plan.accepted)
+        for text in (*plan.warnings, *(_replacement(running, dry_run=dry_run) for running in plan.replaced)):
+            say(f"warning: {text}", colour="yellow", err=True)
+
+    def show_event(self, event: AppEvent) -> None:
+        match event:
+            case LeftRunning():
+                self.tell(event.title)
+            case WatchBegan():
+                self._progress = ProgressDisplay(event.title, event.ids, quiet=self.quiet or not event.title)
+            case Snapshot() if self._progress:
+                self._progress.show(event)
+            case CrashOutput() if self._progress:
+                self._progress.explain(event.id, event.excerpt)
+            case CrashOutput():
+                show_excerpt(event.id, event.excerpt)
+            case WatchEnded():
+                self.close(succeeded=event.succeeded)
+            case ReleaseHasFailed() if not self.quiet:
+                say(f"✘ {event.text}", colour="red", err=True)
+            case AppReport():
+                self._show_report(event)
+            case Advice():
+                say(event.text, err=True)
+
+    def is_recorded(self, event: AppEvent) -> bool:
+        return not isinstance(event, Snapshot)
+
+    def close(self, *, succeeded: bool = False) -> None:
+        if self._progress:
+            self._progress.close(succeeded=succeeded)
+            self._progress = None
+
+    def document(
+        self, plan: AnyPlan | None, events: Sequence[AppEvent], outcome: AppsOutcome | None
+    ) -> Mapping[str, object]:
+        """Values of definitions stay out: they may be secrets."""
+        if plan is None:
+            return {"apps": []}
+        apps: dict[str, Fields] = {
+            change.id: {"id": change.id, "change": change.kind, "fields": list(change.fields), "deployment": None}
+            | self.own_app_fields(plan, change)
+            for change in plan.changes
+        }
+        document: Fields = {"apps": list(apps.values()), **self.own_fields(plan), **verdict_document(plan.verdict)}
+        document["replaced_deployments"] = [running.id for running in plan.replaced]
+        if plan.losses and plan.losses.holdings is not None:
+            document |= holdings_document(plan.losses.holdings)
+        for event in events:
+            _record(event, document, apps)
+        return document
+
+    def _show_report(self, report: AppReport) -> None:
+        warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *warning_lines(report.access)]
+        if self.quiet:
+            for warning in () if report.works else warnings:
+                say(f"{report.id}: {warning}", err=True)
+            return
+        summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
+        say(f"✔ {summary}" if report.works else f"! {summary}", colour="green" if report.works else "yellow")
+        for line in (*report.addresses, *access_lines(report.access)):
+            say(f"  {line}")
+        for warning in warnings:
+            say(f"  {warning}", colour="yellow")
+
+
+def will(dry_run: bool) -> str:
+    return "would" if dry_run else "will"
+
+
+def _show_losses(losses: DestructionLosses) -> None:
+    if losses.holdings is None:
+        for id in losses.with_volumes:
+            say(f"  {id}: its persistent volumes will be destroyed; pass -i FILE to list them")
+        return
+    tasks = (task for agent in losses.holdings for task in agent.tasks)
+    for line in (*task_lines(tasks), *release_lines(losses.holdings)):
+        click.echo(line)
+
+
+def _replacement(running: RunningDeployment, *, dry_run: bool) -> str:
+    begun = f"begun {age_of(running.version) or 'some time'} ago" + (f" by {running.by}" if running.by else "")
+    return f"this {will(dry_run)} replace the deployment {running.id} of {', '.join(running.affected)}, {begun}"
+
+
+def _record(event: AppEvent, document: Fields, apps: Mapping[str, Fields]) -> None:
+    match event:
+        case DeploymentSent():
+            for id in event.ids:
+                apps[id]["deployment"] = event.deployment
+        case ReleaseHasFailed() if event.id:
+            apps[event.id]["failure"] = event.reason
+        case RollbackBegan():
+            for id, result in event.results.items():
+                apps[id]["rollback"] = result
+            document["secrets"] = [{"name": secret.name, "rollback": secret.fate} for secret in event.secrets]
+        case RollbackEnded():
+            document["rolled_back"] = event.is_complete
+            for report in event.reports:
+                apps[report.id].update(_state_fields(report))
+        case AppReport() if event.state:
+            urls = [{"url": url.url, "state": url.state, "reason": url.reason} for url in event.access.urls]
+            apps[event.id].update(_state_fields(event), urls=urls, works=event.works)
+
+
+def _state_fields(report: AppReport) -> Fields:
+    if not (app := report.state):
+        return {}
+    return {
+        "instances": app.wanted,
+        "running": app.running,
+        "healthy": app.healthy,
+        "addresses": list(report.addresses),
+    }

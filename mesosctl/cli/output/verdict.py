@@ -1,0 +1,87 @@
+"""Shows Marathon's verdict on a change: its consequences and its warnings. Its refusals become the command's error."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+import click
+
+from mesosctl.cli.layout import say
+from mesosctl.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
+from mesosctl.operations.apps.admission import finding_text
+from mesosctl.text import plural
+
+accept_mistake_option = click.option(
+    "--accept",
+    "accepted",
+    metavar="MISTAKE",
+    multiple=True,
+    help="Continue despite a probable mistake, by the id that its refusal printed. Repeatable.",
+)
+
+
+def show_consequences(verdict: Verdict, id: str, *, dry_run: bool) -> None:
+    """What the change means for one app, pod or job. It belongs below the line that names it."""
+    for consequences in verdict.consequences:
+        if consequences.id == id:
+            for line, colour in _lines(consequences, "would" if dry_run else "will"):
+                say(f"  {line}", colour=colour)
+
+
+def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
+    """The warnings, and the probable mistakes that the user has accepted."""
+    for finding in (*(mistake for mistake in verdict.mistakes if mistake.code in accepted), *verdict.warnings):
+        text = ": ".join(filter(None, ("warning", finding.id, finding_text(finding))))
+        say(f"{text}; {finding.fix}" if finding.fix else text, colour="yellow", err=True)
+
+
+def verdict_document(verdict: Verdict) -> dict[str, object]:
+    """The fields `findings` and `consequences` of a command's document."""
+    kinds = {"refusal": verdict.refusals, "mistake": verdict.mistakes, "warning": verdict.warnings}
+    return {
+        "findings": [_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings],
+        "consequences": list(map(_consequences_document, verdict.consequences)),
+    }
+
+
+def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:
+    for url in consequences.urls.lost:
+        yield f"{url} {will} no longer be served", "red"
+    for port in consequences.ports.lost:
+        yield f"the service port {port} {will} no longer be served", "red"
+    for name in (*consequences.names.lost, *consequences.vips.lost):
+        yield f"{name} {will} no longer resolve", "red"
+    if consequences.action != "destroy":  # that lists the volumes themselves
+        for volume in consequences.volumes.lost:
+            yield f"the volume {volume} {will} be released, with its data", "red"
+    for url in consequences.urls.gained:
+        yield f"{url} {will} be served", None
+    for port in consequences.ports.gained:
+        yield f"the service port {port} {will} be served", None
+    for name in (*consequences.names.gained, *consequences.vips.gained):
+        yield f"{name} {will} resolve", None
+    for volume in consequences.volumes.gained:
+        yield f"the volume {volume} {will} be created", None
+    if consequences.restarts and consequences.action != "restart":
+        yield f"{plural(consequences.restarts, 'instance')} {will} be restarted", None
+
+
+def _finding_document(kind: str, finding: Finding) -> dict[str, object]:
+    """The message stays out: it may quote a value, and values may be secrets."""
+    return {"kind": kind, "code": finding.code, "id": finding.id, "field": finding.field, "fix": finding.fix}
+
+
+def _consequences_document(consequences: Consequences) -> dict[str, object]:
+    def both(change: GainedAndLost) -> dict[str, object]:
+        return {"gained": list(change.gained), "lost": list(change.lost)}
+
+    return {
+        "id": consequences.id,
+        "restarts": consequences.restarts,
+        "urls": both(consequences.urls),
+        "ports": both(consequences.ports),
+        "names": both(consequences.names),
+        "vips": both(consequences.vips),
+        "volumes": both(consequences.volumes),
+        "without_effect": list(consequences.without_effect),
+    }

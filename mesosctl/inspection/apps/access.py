@@ -1,0 +1,171 @@
+"""How to reach an app: its URLs, names and VIPs, and every warning about them.
+
+Marathon says all of it, and whether the ingress serves each URL. Our releases before 0.4 say only what the ingress
+should serve, so those URLs are unconfirmed.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Iterable, Iterator
+
+from mesosctl.clients.answers import RouteAnswer
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.secrets import old_values
+from mesosctl.marathon_model.acme_names import may_order
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.marathon_model.answers.status import AppWarning, InstanceVolume, WarningCode
+from mesosctl.marathon_model.consequences import ClusterServices
+from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute
+from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN
+from mesosctl.model import Cluster, Role
+from mesosctl.model.state import ClusterState
+from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.ingress.settings import Ingress
+
+_UNCONFIRMED = "this Marathon is older than 0.4, and cannot tell"
+
+
+@frozen(kw_only=True)
+class AppAccess:
+    urls: tuple[AppUrl, ...] = ()
+    """In every state."""
+    trial: str = ""
+    """A command that fetches the first HTTPS URL without DNS, and trusts the cluster's authority."""
+    names: tuple[str, ...] = ()
+    vips: tuple[str, ...] = ()
+    volumes: tuple[InstanceVolume, ...] = ()
+    warnings: tuple[AppWarning, ...] = ()
+
+    @property
+    def served(self) -> list[AppUrl]:
+        return [url for url in self.urls if url.state == UrlState.SERVED]
+
+    @property
+    def unconfirmed(self) -> list[AppUrl]:
+        """Those of which the ingress has not said whether it serves them."""
+        return [url for url in self.urls if url.state in (UrlState.UNKNOWN, UrlState.PENDING) and url.url]
+
+    @property
+    def unserved(self) -> list[AppUrl]:
+        """Those that are not served, although the labels ask for them here or at some other load balancer."""
+        unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
+        return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
+
+
+def access_of(marathon: MarathonClient, cluster: Cluster | None, id: str) -> AppAccess:
+    """The inventory is optional."""
+    overview = marathon.overview(id)
+    if overview is None:
+        return _access_before_overviews(marathon, cluster, id)
+    return AppAccess(
+        urls=overview.diagnosis.urls,
+        trial=_trial(cluster, overview.diagnosis.urls),
+        names=overview.names,
+        vips=overview.vips,
+        volumes=overview.volumes,
+        warnings=overview.warnings,
+    )
+
+
+def services_before_verdicts(marathon: MarathonClient, cluster: Cluster | None) -> ClusterServices:
+    """The ingress and the names of a cluster whose Marathon gives no verdict."""
+    if cluster:
+        has_ingress, has_names = bool(cluster.with_role(Role.INGRESS)), bool(cluster.with_role(Role.NAMES))
+    else:
+        ingress, names = marathon.routes("/"), marathon.names("/")
+        has_ingress, has_names = bool(ingress and ingress.attached), bool(names and names.attached)
+    return ClusterServices(ingress=_ingress_facts(marathon, cluster) if has_ingress else None, has_names=has_names)
+
+
+def _old_secret_warning(id: str, names: Iterable[str]) -> AppWarning:
+    message = f"it still runs with the old value of the secret {', '.join(names)}"
+    return AppWarning(code=WarningCode.OLD_SECRET, message=message, fix=f"mesosctl app restart {id}")
+
+
+def _access_before_overviews(marathon: MarathonClient, cluster: Cluster | None, id: str) -> AppAccess:
+    urls, warnings = list[AppUrl](), list[AppWarning]()
+    ingress = marathon.routes(id) if not cluster or cluster.with_role(Role.INGRESS) else None
+    if ingress and (cluster or ingress.attached):
+        facts = _ingress_facts(marathon, cluster)
+        urls = [url for route in ingress.routes for url in _intended_urls(id, route, facts, cluster)]
+        warnings += [AppWarning(code=WarningCode.INGRESS_LABEL, message=text) for text in ingress.problems.get(id, ())]
+    listed = marathon.names(id) if not cluster or cluster.with_role(Role.NAMES) else None
+    named = listed.apps.get(id) if listed and (cluster or listed.attached) else None
+    if named:
+        warnings += [AppWarning(code=WarningCode.NAME, message=text) for text in named.problems]
+    warnings += [_old_secret_warning(id, names) for names in old_values(marathon, [id]).values()]
+    return AppAccess(
+        urls=tuple(urls),
+        trial=_trial(cluster, urls),
+        names=tuple(f"{name}.{DOMAIN}" for name in named.names) if named else (),
+        vips=tuple(f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in named.vips) if named else (),
+        warnings=tuple(warnings),
+    )
+
+
+def _ingress_facts(marathon: MarathonClient, cluster: Cluster | None) -> IngressFacts:
+    """Without an inventory the usual settings are assumed."""
+    if not cluster:
+        return IngressFacts(has_https=marathon.url.startswith("https:"))
+    settings = cluster.settings(Ingress)
+    return IngressFacts(
+        public_groups=frozenset(settings.groups),
+        has_https=settings.has_https(cluster),
+        http_port=settings.http_port,
+        https_port=settings.https_port,
+        service_ports=tuple(settings.ranges),
+        is_reported=True,
+    )
+
+
+def _intended_urls(id: str, answer: RouteAnswer, facts: IngressFacts, cluster: Cluster | None) -> Iterator[AppUrl]:
+    route = IngressRoute(id, answer.index, groups=answer.groups, hosts=answer.hosts, paths=answer.paths[:1])
+    if not facts.serves(route):
+        if facts.is_reported:
+            yield AppUrl(
+                url="",
+                port_index=route.index,
+                state=UrlState.NOT_SERVED,
+                reason=UrlReason.OTHER_GROUP,
+                message="its group is not in ingress.groups",
+                required=False,
+            )
+        return
+    host_names = dict(zip(facts.urls(route), route.hosts, strict=True))
+    urls = list(host_names)
+    if cluster and answer.port and facts.allows(answer.port):
+        urls += [f"{answer.mode}://{endpoint(host.address, answer.port)}" for host in cluster.with_role(Role.INGRESS)]
+    for url in urls:
+        yield AppUrl(
+            url=url,
+            port_index=route.index,
+            state=UrlState.UNKNOWN,
+            reason=UrlReason.NO_REPORT,
+            message=_UNCONFIRMED,
+            host_name=host_names.get(url, ""),
+            public=not facts.public_groups.isdisjoint(route.groups),
+            required=url in host_names,
+        )
+
+
+def _trial(cluster: Cluster | None, urls: Iterable[AppUrl]) -> str:
+    if not cluster or not cluster.secure or not cluster.with_role(Role.INGRESS):
+        return ""
+    usable = (url for url in urls if url.state != UrlState.NOT_SERVED and url.url.startswith("https:"))
+    url = next((url.url for url in usable if _is_certified(cluster, url.host_name)), None)
+    if url is None:
+        return ""
+    ingress = endpoint(cluster.with_role(Role.INGRESS)[0].address, cluster.settings(Ingress).https_port)
+    authorities = str(ClusterState(cluster.state_dir).authorities)
+    return shlex.join(["curl", "--cacert", authorities, "--connect-to", f"::{ingress}", url])
+
+
+def _is_certified(cluster: Cluster, name: str) -> bool:
+    """Whether the name's certificate comes from the cluster's own authority. A wildcard stands for one label."""
+    settings = cluster.settings(Ingress)
+    if settings.acme and may_order(name, settings.acme.domains):
+        return False
+    hosts = (own for host in cluster.with_role(Role.INGRESS) for own in (host.name, host.address))
+    return not {name, f"*.{name.partition('.')[2]}"}.isdisjoint((*settings.domains, *hosts))

@@ -1,0 +1,55 @@
+"""All apps and pods, for `app list`."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Document, ShownSpec, Spec
+from mesosctl.clients.marathon import STATE
+from mesosctl.clients.state import AppState, states
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+
+
+@frozen(kw_only=True)
+class ListedApp:
+    state: AppState
+    kind: str
+    cpus: float
+    """Of one instance, like `mem`."""
+    mem: float
+    runs: str
+    """The image and the command; of a pod, its containers."""
+    document: Document
+
+
+def list_apps(connection: ClusterConnection, *, label: str | None, part: str | None) -> Sequence[ListedApp]:
+    """Those with matching labels whose id contains `part`, in Marathon's order."""
+    marathon = connection.marathon
+    apps = marathon.apps(label=label, id=part, embed=STATE)
+    pods = [pod for pod in marathon.pods() if (part or "").lower() in pod.id]
+    if label:
+        pods = [pod for pod in pods if specs.has_labels(specs.labels_of(pod.spec), label)]
+    by_id = states((*apps, *pods), marathon.queue(), marathon.deployments() if pods else ())
+    return [_listed(shown, by_id[shown.id]) for shown in (*apps, *pods)]
+
+
+def _listed(shown: ShownSpec, state: AppState) -> ListedApp:
+    spec = shown.spec
+    cpus, mem = _amount(spec, "cpus"), _amount(spec, "mem")
+    return ListedApp(state=state, kind=shown.kind, cpus=cpus, mem=mem, runs=_runs(spec), document=shown.document)
+
+
+def _amount(spec: Spec, resource: str) -> float:
+    parts = [container.get("resources") or {} for container in spec["containers"]] if specs.is_pod(spec) else [spec]
+    return float(sum(part.get(resource, 0) for part in (*parts, spec.get("executorResources") or {})))
+
+
+def _runs(spec: Spec) -> str:
+    if specs.is_pod(spec):
+        return "pod: " + ", ".join(str(container.get("name")) for container in spec["containers"])
+    container = spec.get("container") or {}
+    image = (container.get("docker") or {}).get("image") or (container.get("appc") or {}).get("image") or ""
+    command = spec.get("cmd") or " ".join(map(str, spec.get("args") or ()))
+    return " ".join(f"{image} {command}".split())

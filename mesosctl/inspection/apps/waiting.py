@@ -1,0 +1,248 @@
+"""Waits for deployments, and reports their progress until they succeed or fail."""
+
+from __future__ import annotations
+
+import posixpath
+import time
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+
+from mesosctl.clients.answers import DeploymentAnswer
+from mesosctl.clients.errors import NotFound, Unavailable
+from mesosctl.clients.marathon import STATE, Deployment, MarathonClient
+from mesosctl.clients.state import AppState, TaskFailure, states
+from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.transport import TransportError
+
+EVERY = 0.5
+"""Seconds between two requests for the state."""
+GRACE = 10.0
+"""Seconds that instances must keep running after their deployment is done: one that has just failed is restarted."""
+
+
+@dataclass(frozen=True, slots=True)
+class Snapshot:
+    """The state of a deployment at one moment."""
+
+    apps: Mapping[str, AppState]
+    """The apps and pods that exist."""
+    step: int = 0
+    steps: int = 0
+    """The deployment's current step, or 0 if it is complete or none is followed."""
+    actions: tuple[str, ...] = ()
+    """The current actions, such as `ScaleApplication /web`."""
+    begun: str = ""
+    """The deployment's version, which is its time: earlier failures do not count."""
+    outage: str = ""
+    """Why Marathon does not answer; the rest is the last known state then."""
+
+    @property
+    def tasks(self) -> set[str]:
+        return {task for app in self.apps.values() for instance in app.instances for task in instance.tasks}
+
+    def failure(self, app: AppState) -> TaskFailure | None:
+        """The last failure of an app since the deployment began; without a deployment, one that it still has."""
+        if not self.begun and app.diagnosis and not app.crash_loop:
+            return None
+        return app.failure if app.failure and app.failure.at >= self.begun else None
+
+    def crashes(self, app: AppState) -> str:
+        """How the app has been failing since the deployment began, "" if it has not."""
+        if not (failure := self.failure(app)):
+            return ""
+        if app.diagnosis and app.diagnosis.status == "failing":
+            return app.diagnosis.message
+        return f"failed: {failure}"
+
+    def obstacle(self, app: AppState) -> str:
+        """Why an instance cannot be placed, or is unhealthy; "" if there is no such instance."""
+        if app.diagnosis:
+            return app.cause if app.status in ("waiting", "unhealthy") else ""
+        return str(app.waiting) if app.waiting and not app.waiting.delay else ""
+
+
+class DeploymentError(MesosctlError):
+    """The deployment failed or did not finish."""
+
+
+class DeploymentReplaced(DeploymentError):
+    """Another change has taken the place of the deployment."""
+
+
+def look(
+    marathon: MarathonClient, ids: Collection[str], deployments: Sequence[DeploymentAnswer] | None = None
+) -> dict[str, AppState]:
+    """The state of the apps and pods with these ids, without those that do not exist."""
+    if not ids:
+        return {}
+    shown = marathon.apps(id=posixpath.commonpath(list(ids)), embed=(*STATE, "readiness"))
+    for id in set(ids) - {app.id for app in shown}:
+        with suppress(NotFound):
+            shown.append(marathon.pod(id))
+            deployments = marathon.deployments() if deployments is None else deployments
+    by_id = states(shown, marathon.queue(), deployments or ())
+    return {id: by_id[id] for id in ids if id in by_id}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WaitGoal:
+    """What to wait for, once the deployments have ended. By default: all instances run, and are healthy."""
+
+    gone: bool = False
+    """The apps no longer exist."""
+    steady: float = 0.0
+    """The same tasks have stayed ready for so many seconds, without a crash."""
+    without: Collection[str] = ()
+    """These tasks have been replaced."""
+    unserved: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
+    """It returns no URL for any app."""
+
+    def awaited_urls(self, app: AppState) -> list[AppUrl]:
+        """An ingress that has yet to catch up is always waited for."""
+        return [*self.unserved(app), *app.required_urls(UrlState.PENDING)]
+
+
+def snapshots(
+    marathon: MarathonClient,
+    ids: Collection[str],
+    deployments: Sequence[Deployment],
+    goal: WaitGoal,
+    *,
+    timeout: float,
+    clock: Callable[[], float] = time.monotonic,
+    sleep: Callable[[float], None] = time.sleep,
+) -> Iterator[Snapshot]:
+    """Yield the state of apps and pods until their deployments have ended, and they have reached the goal.
+
+    Without `deployments`, any that concern them are awaited. If Marathon does not answer, it is asked again. Raises
+    MarathonError, DeploymentError after `timeout` seconds, and DeploymentReplaced.
+    """
+    watch = _Watch(marathon, ids, deployments, goal.gone)
+    end = clock() + timeout
+    ready, unready = _Stopwatch(clock), _Stopwatch(clock)
+    while True:
+        snapshot = watch.look()
+        yield snapshot
+        has_ended = not snapshot.outage and not watch.going_on
+        if has_ended:
+            watch.check(snapshot)
+        is_ready = has_ended and watch.reached(snapshot) and snapshot.tasks.isdisjoint(goal.without)
+        ready_seconds = ready.seconds(snapshot.tasks if is_ready else None)
+        unready_seconds = unready.seconds(True if has_ended and not is_ready else None)
+        is_late = clock() >= end
+        if is_ready and _has_settled(snapshot, goal, is_steady=is_late or ready_seconds >= goal.steady):
+            return
+        if deployments and unready_seconds > GRACE:
+            raise DeploymentError(f"{_named(deployments)} has ended, but {_shortfall(snapshot, ids, goal)}")
+        if is_late:
+            raise _late(snapshot, ids, deployments if watch.going_on else (), timeout, goal)
+        sleep(EVERY)
+
+
+def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
+    apps = snapshot.apps.values()
+    if any(map(goal.awaited_urls, apps)):
+        return False
+    return not goal.steady or (is_steady and not any(app.crash_loop for app in apps))
+
+
+class _Stopwatch:
+    """How long something has stayed the same. None stops it."""
+
+    def __init__(self, clock: Callable[[], float]) -> None:
+        self._clock = clock
+        self._value: object = None
+        self._since = 0.0
+
+    def seconds(self, value: object) -> float:
+        if value is None or value != self._value:
+            self._value, self._since = value, self._clock()
+        return self._clock() - self._since
+
+
+class _Watch:
+    def __init__(
+        self, marathon: MarathonClient, ids: Collection[str], deployments: Sequence[Deployment], gone: bool
+    ) -> None:
+        self._marathon = marathon
+        self._ids = ids
+        self._deployments = deployments
+        self._gone = gone
+        self._versions: dict[str, str] | None = None
+        self._last = Snapshot({}, begun=min((deployment.version for deployment in deployments), default=""))
+        self.going_on = True
+        """Whether a relevant deployment was still in progress."""
+
+    def look(self) -> Snapshot:
+        try:
+            # Deployments first: the apps are then at least as far as these have brought them.
+            current = self._marathon.deployments()
+            apps = look(self._marathon, self._ids, current)
+        except (TransportError, Unavailable) as error:
+            return replace(self._last, actions=(), outage=error.what)
+        if self._versions is None:
+            self._versions = {id: app.version for id, app in apps.items()}
+        if not self._deployments:
+            self.going_on = any(app.deployments for app in apps.values())
+            self._last = Snapshot(apps)
+            return self._last
+        own_ids = {deployment.id for deployment in self._deployments}
+        own = [deployment for deployment in current if deployment.id in own_ids]
+        self.going_on = bool(own)
+        actions = tuple(f"{step.action} {step.target}" for deployment in own for step in deployment.current_actions)
+        step = sum(deployment.current_step for deployment in own)
+        steps = sum(deployment.total_steps for deployment in own)
+        self._last = Snapshot(apps, step, steps, actions, self._last.begun)
+        return self._last
+
+    def check(self, snapshot: Snapshot) -> None:
+        """Raises DeploymentReplaced."""
+        if not self._deployments or self._gone:
+            return
+        for id, version in (self._versions or {}).items():
+            if id not in snapshot.apps:
+                raise DeploymentReplaced(f"{id} has been destroyed")
+            if snapshot.apps[id].version != version:
+                raise DeploymentReplaced(f"another change of {id} replaced {_named(self._deployments)}")
+
+    def reached(self, snapshot: Snapshot) -> bool:
+        if self._gone:
+            return not snapshot.apps
+        return all(id in snapshot.apps and snapshot.apps[id].ready for id in self._ids)
+
+
+def _named(deployments: Sequence[Deployment]) -> str:
+    return f"the deployment {', '.join(deployment.id for deployment in deployments)}"
+
+
+def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
+    """The apps that are not in the expected state, with reasons."""
+    if goal.gone:
+        return ", ".join(f"{id} still exists: {app.summary}" for id, app in snapshot.apps.items())
+    lines = []
+    for id in ids:
+        app = snapshot.apps.get(id)
+        if app is None:
+            lines.append(f"{id} does not exist")
+        elif not app.ready or app.crash_loop:
+            lines.append(f"{id} has {app.summary}")
+            if obstacle := snapshot.obstacle(app):
+                lines.append(f"  {obstacle}" if app.status == "unhealthy" else f"  an instance is waiting: {obstacle}")
+            if crashes := snapshot.crashes(app):
+                lines.append(f"  {crashes}")
+        else:
+            lines += [f"{id} is not served at {url.url or 'its port'}: {url.message}" for url in goal.awaited_urls(app)]
+    return "\n  ".join(lines) or "the deployment is not complete"
+
+
+def _late(
+    snapshot: Snapshot, ids: Collection[str], deployments: Sequence[Deployment], timeout: float, goal: WaitGoal
+) -> DeploymentError:
+    what = f"timed out after {timeout:g} s: {_shortfall(snapshot, ids, goal)}"
+    if snapshot.outage:
+        what = f"timed out after {timeout:g} s: Marathon is not responding ({snapshot.outage})"
+    continues = f"{_named(deployments)} continues; " if deployments else ""
+    first = next(iter(ids), "")
+    return DeploymentError(what, fix=f"{continues}see: mesosctl app show {first}, or mesosctl app logs {first}")

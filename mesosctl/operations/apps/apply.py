@@ -1,0 +1,142 @@
+"""`app apply`: makes Marathon's apps, pods, groups and jobs match files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.errors import NotFound
+from mesosctl.definitions.files import Definition, files_in, read, with_own_id
+from mesosctl.definitions.jobs import split_jobs
+from mesosctl.errors import UsageError
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.diff import differences
+from mesosctl.marathon_model import absolute
+from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
+from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compared, losses_of
+from mesosctl.operations.apps.release import AppsRelease
+from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, completed, creation, is_below
+from mesosctl.operations.apps.tracking import WaitOptions
+
+
+@frozen(kw_only=True)
+class ApplyPlan(ReleasePlan):
+    pruned_groups: tuple[str, ...] = ()
+    jobs: JobsPlan | None = None
+    """If the files have any. They are stored once the release works, because they often need its apps."""
+
+
+def definitions_to_apply(files: Sequence[str]) -> tuple[list[Definition], list[Definition]]:
+    """The apps, pods and groups in files and folders, and the jobs. Raises UsageError."""
+    others, jobs = split_jobs(definition for file in files_in(files) for definition in read(file))
+    return list(map(with_own_id, others)), jobs
+
+
+@dataclass(frozen=True, kw_only=True)
+class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
+    definitions: Sequence[Definition]
+    jobs: Sequence[Definition] = ()
+    options: WaitOptions
+    rolls_back: bool = True
+    prunes: bool = False
+    pruned_groups: Sequence[str] = ()
+    """Instead of those that the files define."""
+    force: bool = False
+    accepted: Sequence[str] = ()
+
+    def plan(self, connection: ClusterConnection) -> ApplyPlan:
+        scope = self._prune_scope()
+        tree = DesiredTree(connection.marathon, self.definitions)
+        desired = [
+            _replacement(tree.present[id].body, member) if id in tree.present else creation(member)
+            for id, member in tree.specs.items()
+        ]
+        pruned = [
+            SpecChange(id=id, kind=ChangeKind.DESTROY, before=member.body)
+            for id, member in sorted(tree.present.items())
+            if not member.is_group and id not in tree.specs and any(is_below(id, group) for group in scope)
+        ]
+        plan = ApplyPlan(changes=(*desired, *pruned), groups=tuple(tree.group_changes()), pruned_groups=tuple(scope))
+        plan = completed(
+            plan, tree, connection, command="app apply", force=self.force, accepted=self.accepted, judged=desired
+        )
+        if len(plan.waves) > 1 and not self.options.wait:
+            plan = replace(
+                plan, warnings=(*plan.warnings, "with --no-wait, dependencies that involve pods are ignored")
+            )
+        if self.jobs and not plan.refusal:
+            jobs = self._jobs_operation().plan(connection)
+            plan = replace(plan, jobs=jobs, pending=plan.pending or jobs.pending, refusal=jobs.refusal)
+        if not pruned or plan.refusal:
+            return plan
+        doomed = [specs.current(connection.marathon, change.id) for change in pruned]
+        question = f"Apply this, and destroy {', '.join(change.id for change in pruned)}?"
+        return replace(plan, question=question, losses=losses_of(connection, doomed))
+
+    def apply(self, plan: ApplyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        release = AppsRelease(
+            plan, connection, emit, self.options, title="apply", force=self.force, rolls_back=self.rolls_back
+        )
+        release.deploy()
+        if self.options.wait:
+            release.await_unchanged(Reached.READY)
+        if plan.jobs:
+            self._jobs_operation().apply(plan.jobs, connection, emit)
+        for change in plan.of_kind(ChangeKind.DESTROY):
+            with suppress(NotFound):
+                deployment = specs.destroy(connection.marathon, change.before, force=self.force)
+                release.tracker.follow([change.id], deployment, f"destroy {change.id}", Reached.DESTROYED)
+        return release.tracker.outcome
+
+    def _jobs_operation(self) -> ApplyJobs:
+        return ApplyJobs(definitions=self.jobs)
+
+    def _prune_scope(self) -> list[str]:
+        """The groups in which to destroy: those that are named, or else those that the files define.
+
+        Raises UsageError if there is none, or if the files have nothing in one: they are probably the wrong files.
+        """
+        if self.pruned_groups and not self.prunes:
+            raise UsageError("--group sets the scope of --prune", fix="add --prune")
+        if not self.prunes:
+            return []
+        if not self.options.wait:
+            raise UsageError(
+                "--prune and --no-wait cannot be combined: apps are destroyed only after the release works"
+            )
+        defined = [definition.id for definition in self.definitions if definition.is_group and definition.id != "/"]
+        scope = list(dict.fromkeys(absolute(group) for group in self.pruned_groups or defined))
+        if not scope:
+            raise UsageError("--prune needs a scope, but the files define no group", fix="add --group GROUP")
+        ids = [member.id for definition in self.definitions for member in definition.members]
+        for group in scope:
+            if group not in defined and not any(is_below(id, group) for id in ids):
+                raise UsageError(
+                    f"the files define nothing in {group}, so --prune would destroy all of it",
+                    fix=f"if you mean that: mesosctl app destroy --group {group}",
+                )
+        return scope
+
+
+def _replacement(before: Spec, member: Definition) -> SpecChange:
+    after = specs.replacement(before, member.body)
+    # Our own labels are nothing that the user has changed.
+    change = compared(_as_written(before), _as_written(after), whole=True)
+    kind = change.kind
+    if kind is ChangeKind.UPDATE:
+        rescaled = specs.with_instances(change.after, specs.instances_of(before))
+        kind = kind if differences(rescaled, change.before, whole=True) else ChangeKind.SCALE
+    elif specs.is_suspended_by_rollback(before):  # the file asks for no instances, so the mark has to go
+        kind = ChangeKind.SCALE
+    asks_for_none = specs.stated_instances(member.body) == 0
+    return replace(change, kind=kind, before=before, after=after, asks_for_none=asks_for_none)
+
+
+def _as_written(spec: Spec) -> Spec:
+    return specs.without_labels(spec, *specs.OWN_LABELS)

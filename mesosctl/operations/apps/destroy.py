@@ -1,0 +1,74 @@
+"""`app destroy`: stops the instances of apps, pods or groups, and deletes their definitions."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.deployments import never_started
+from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.marathon_model.answers.verdict import Change
+from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, losses_of
+from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+
+
+@frozen(kw_only=True)
+class DestroyTarget:
+    """An app, a pod or a group that was named."""
+
+    id: str
+    contents: tuple[Spec, ...]
+    """The app or pod itself, or all those in the group."""
+
+
+@frozen(kw_only=True)
+class DestroyPlan(AppsPlan):
+    targets: tuple[DestroyTarget, ...]
+    groups: tuple[str, ...]
+
+
+@dataclass(frozen=True, kw_only=True)
+class DestroyApps(MarathonOperation[DestroyPlan, AppEvent, AppsOutcome]):
+    names: Sequence[str]
+    are_groups: bool = False
+    options: WaitOptions
+    force: bool = False
+
+    def plan(self, connection: ClusterConnection) -> DestroyPlan:
+        ids = tuple(dict.fromkeys(map(absolute, self.names)))
+        targets = tuple(DestroyTarget(id=id, contents=self._contents(connection, id)) for id in ids)
+        doomed = {spec["id"]: spec for target in targets for spec in target.contents}
+        groups = ids if self.are_groups else ()
+        plan = DestroyPlan(
+            targets=targets,
+            groups=groups,
+            changes=tuple(SpecChange(id=id, kind=ChangeKind.DESTROY, before=spec) for id, spec in doomed.items()),
+            losses=losses_of(connection, doomed.values(), groups),
+            question=f"Destroy {', '.join(doomed or ids)}?",
+        )
+        force = self.force or never_started(connection.marathon, doomed, among=doomed)
+        return admitted(plan, connection, Change(removals=ids, force=force), command="app destroy")
+
+    def apply(self, plan: DestroyPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        marathon, tracker = connection.marathon, DeploymentTracker(connection, emit, self.options)
+        doomed = [change.id for change in plan.changes]
+        for target in plan.targets:
+            ids = [spec["id"] for spec in target.contents]
+            force = self.force or never_started(marathon, ids, among=doomed)
+            if self.are_groups:
+                deployment = marathon.destroy_group(target.id, force=force)
+            else:
+                deployment = specs.destroy(marathon, target.contents[0], force=force)
+            tracker.follow(ids, deployment, f"destroy {target.id}", Reached.DESTROYED)
+        return tracker.outcome
+
+    def _contents(self, connection: ClusterConnection, id: str) -> tuple[Spec, ...]:
+        if not self.are_groups:
+            return (find(connection, id).spec,)
+        return tuple(member.body for member in specs.members(connection.marathon.group(id)) if not member.is_group)

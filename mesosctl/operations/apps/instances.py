@@ -1,0 +1,57 @@
+"""`app kill` and `app wait`, which leave definitions as they are."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.clients import specs
+from mesosctl.clients.state import Instance
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.lookup import find
+from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
+from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+
+
+@frozen(kw_only=True)
+class KillPlan(AppsPlan):
+    instance: Instance
+
+
+@dataclass(frozen=True, kw_only=True)
+class KillInstance(MarathonOperation[KillPlan, AppEvent, AppsOutcome]):
+    name: str
+    instance: str
+    """Its host, or a part of its id."""
+    options: WaitOptions
+
+    def plan(self, connection: ClusterConnection) -> KillPlan:
+        app = specs.state_of(connection.marathon, find(connection, self.name))
+        return KillPlan(changes=(SpecChange(id=app.id, kind=ChangeKind.KILL),), instance=app.instance(self.instance))
+
+    def apply(self, plan: KillPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        (change,), instance = plan.changes, plan.instance
+        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
+        specs.kill(connection.marathon, change.id, instance)
+        title = f"kill {instance.task} on {instance.host}"
+        tracker.follow([change.id], None, title, Reached.READY, without=instance.tasks)
+        return tracker.outcome
+
+
+@dataclass(frozen=True, kw_only=True)
+class AwaitApps(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
+    names: Sequence[str]
+    options: WaitOptions
+
+    def plan(self, connection: ClusterConnection) -> AppsPlan:
+        changes = tuple(SpecChange(id=find(connection, name).id, kind=ChangeKind.NONE) for name in self.names)
+        return AppsPlan(pending=False, changes=changes)
+
+    def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        ids = [change.id for change in plan.changes]
+        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=ids)
+        tracker.follow(ids, None, f"wait for {', '.join(ids)}", Reached.READY)
+        return tracker.outcome

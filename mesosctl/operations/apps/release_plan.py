@@ -1,0 +1,218 @@
+"""The plan of a release from files: what `app apply` and `app run` have in common. Changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import field, replace
+from typing import TypeVar
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.definitions.files import Definition, file_warnings
+from mesosctl.errors import RefusedError, UsageError
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.secrets import old_values
+from mesosctl.marathon_model import absolute, parent
+from mesosctl.marathon_model.answers.verdict import Change
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
+from mesosctl.operations.apps.secret_undo import SecretUndo
+
+_KINDS = {"app": "an app", "pod": "a pod", "group": "a group"}
+
+
+@frozen(kw_only=True)
+class GroupChange:
+    """A group that is new and empty, or whose dependencies change. Marathon creates all others with their apps."""
+
+    id: str
+    before: tuple[str, ...] | None
+    """Its dependencies; None if it is new."""
+    after: tuple[str, ...]
+
+
+@frozen(kw_only=True)
+class ReleasePlan(AppsPlan):
+    groups: tuple[GroupChange, ...] = ()
+    waves: tuple[tuple[SpecChange, ...], ...] = ()
+    """The changes in the order in which they are sent. Each wave must be ready before the next one."""
+    old_secrets: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    """The apps that keep their instances although these have old values, with the names of the secrets."""
+    secret_undo: SecretUndo = SecretUndo()
+
+    @property
+    def released(self) -> list[SpecChange]:
+        return self.of_kind(ChangeKind.CREATE, ChangeKind.UPDATE, ChangeKind.SCALE)
+
+
+class DesiredTree:
+    """The definitions of the files, beside those that Marathon has. Raises UsageError, RefusedError."""
+
+    def __init__(self, marathon: MarathonClient, definitions: Sequence[Definition]) -> None:
+        self.present = {member.id: member for member in specs.members(marathon.group("/"))}
+        self.warnings = file_warnings(definitions)
+        self.members = [member for definition in definitions for member in definition.members]
+        self.groups = [member for member in self.members if member.is_group]
+        self.specs = _by_id(self.members)
+        """The apps and pods."""
+        for member in self.members:
+            self._refuse_conflict(member)
+
+    def group_changes(self) -> Iterator[GroupChange]:
+        for group in self.groups:
+            before = dependencies_of(self.present[group.id]) if group.id in self.present else None
+            after = dependencies_of(group)
+            is_new_and_empty = before is None and not any(is_below(member.id, group.id) for member in self.members)
+            if after != (before or ()) or is_new_and_empty:
+                yield GroupChange(id=group.id, before=before, after=after)
+
+    def _refuse_conflict(self, member: Definition) -> None:
+        """Raises RefusedError if its id, or that of a group above it, belongs to something of another kind."""
+        id, kind = member.id, member.kind
+        while id != "/":
+            for other in (self.present.get(id), self.specs.get(id)):
+                if other and other.kind != kind:
+                    fix = "choose another id"
+                    if id in self.present:
+                        fix += f", or first: mesosctl app destroy {f'--group {id}' if other.is_group else id}"
+                    what = f"{id} is {_KINDS[other.kind]}, and cannot become {_KINDS[kind]}"
+                    raise RefusedError(what, where=member.source, fix=fix)
+            id, kind = parent(id), "group"
+
+
+def creation(member: Definition) -> SpecChange:
+    asks_for_none = specs.stated_instances(member.body) == 0
+    return SpecChange(id=member.id, kind=ChangeKind.CREATE, after=member.body, asks_for_none=asks_for_none)
+
+
+AnyRelease = TypeVar("AnyRelease", bound=ReleasePlan)
+
+
+def completed(
+    plan: AnyRelease,
+    tree: DesiredTree,
+    connection: ClusterConnection,
+    *,
+    command: str,
+    force: bool,
+    accepted: Collection[str],
+    judged: Sequence[SpecChange],
+) -> AnyRelease:
+    """A plan that has its `changes` and `groups`, with the verdict on the `judged` ones, its order and its warnings."""
+    pruned = tuple(change.id for change in plan.of_kind(ChangeKind.DESTROY))
+    change = Change(
+        groups=tuple(_judged_groups(tree, plan.groups)),
+        apps=tuple(change.after for change in judged if not specs.is_pod(change.after)),
+        pods=tuple(change.after for change in judged if specs.is_pod(change.after)),
+        removals=pruned,
+        force=force,
+    )
+    sources = {member.id: member.source for member in tree.members}
+    plan = admitted(plan, connection, change, command=command, accepted=accepted, sources=sources)
+    if plan.refusal:
+        return replace(plan, warnings=tree.warnings)
+    connection.refuse_images(change.after for change in plan.released)
+    dependencies = {id: dependencies_of(group) for id, group in tree.present.items() if group.is_group}
+    dependencies |= {group.id: group.after for group in plan.groups}
+    restarted = [change.id for change in plan.of_kind(ChangeKind.UPDATE)]
+    staying = [change.id for change in plan.of_kind(ChangeKind.NONE, ChangeKind.SCALE) if change.before.get("secrets")]
+    old_secrets = old_values(connection.marathon, staying) if staying else {}
+    return replace(
+        plan,
+        pending=bool(plan.released or plan.groups or pruned),
+        waves=_waves(plan.released, dependencies),
+        warnings=(
+            *tree.warnings,
+            *_idle_warnings(connection, plan),
+            *_secret_warnings(connection, old_secrets),
+            *_trash_warnings(connection, plan),
+        ),
+        old_secrets=old_secrets,
+        secret_undo=SecretUndo.plan(connection.marathon, restarted),
+    )
+
+
+def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
+    """A group that only holds its members is left out: nothing is sent for it, so it needs no rights."""
+    changed = {change.id: change.after for change in changes}
+    for group in tree.groups:
+        own = {name: value for name, value in group.body.items() if name not in ("groups", "dependencies")}
+        if group.id in changed:
+            yield {**own, "dependencies": list(changed[group.id])}
+        elif own.keys() != {"id"}:
+            yield own
+
+
+def _idle_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
+    """Those that change get theirs once they are deployed."""
+    for change in plan.of_kind(ChangeKind.NONE):
+        if specs.instances_of(change.before) == 0 and not change.asks_for_none:
+            scale = connection.command(f"scale {change.id} 1")
+            yield f"{change.id} stays suspended, because its file sets no instances; to start it, run: {scale}"
+
+
+def _secret_warnings(connection: ClusterConnection, old_secrets: Mapping[str, Sequence[str]]) -> Iterator[str]:
+    for id, names in old_secrets.items():
+        restart = connection.command(f"restart {id}")
+        yield f"{id} still runs with the old value of the secret {', '.join(names)}; for the new one, run: {restart}"
+
+
+def _trash_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
+    created = {change.id for change in plan.of_kind(ChangeKind.CREATE) if specs.has_volumes(change.after)}
+    for agent in connection.trash().holdings() if created and connection.cluster else ():
+        for entry in agent.trash:
+            if entry.app in created and not entry.claim:
+                restore = connection.command(f"restore {entry.entry} --next", "volume")
+                yield (
+                    f"{entry.app} starts with an empty volume, although its previous one is in the trash of "
+                    f"{agent.host}; to start with those data, first run: {restore}"
+                )
+
+
+def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -> tuple[tuple[SpecChange, ...], ...]:
+    """Marathon follows dependencies only within a deployment, and a pod has its own. `groups` has theirs, by id."""
+    edges = [
+        (change.id, needed.id, specs.is_pod(change.after) or specs.is_pod(needed.after))
+        for change in changes
+        for target in _targets(change, groups)
+        for needed in changes
+        if needed.id == target or is_below(needed.id, target)
+    ]
+    wave = {change.id: 0 for change in changes}
+    if any(has_pod for _, _, has_pod in edges):
+        for _ in changes:  # ends even in a cycle, which Marathon refuses
+            for id, needed_id, has_pod in edges:
+                wave[id] = max(wave[id], wave[needed_id] + 1 if has_pod else wave[needed_id])
+    numbers = sorted(set(wave.values()))
+    return tuple(tuple(change for change in changes if wave[change.id] == number) for number in numbers)
+
+
+def _targets(change: SpecChange, groups: Mapping[str, Sequence[str]]) -> list[str]:
+    """The ids that an app or a pod depends on, itself or through its groups."""
+    own = [absolute(str(target), parent(change.id)) for target in change.after.get("dependencies") or ()]
+    return own + [target for id, targets in groups.items() if is_below(change.id, id) for target in targets]
+
+
+def _by_id(members: Sequence[Definition]) -> dict[str, Definition]:
+    """The apps and pods. Raises UsageError if two have the same id."""
+    desired: dict[str, Definition] = {}
+    for member in members:
+        if member.is_group:
+            continue
+        if member.id in desired:
+            sources = " and ".join(dict.fromkeys((desired[member.id].source, member.source)))
+            raise UsageError(f"{member.id} is defined twice, in {sources}", fix="remove one; nothing was changed")
+        desired[member.id] = member
+    return desired
+
+
+def dependencies_of(group: Definition) -> tuple[str, ...]:
+    listed = group.body.get("dependencies") or []
+    if not isinstance(listed, list):
+        raise UsageError(f"the dependencies of {group.id} must be a list of ids", where=group.source)
+    return tuple(sorted({absolute(str(target), group.id) for target in listed}))
+
+
+def is_below(id: str, group: str) -> bool:
+    return id.startswith(group.rstrip("/") + "/")

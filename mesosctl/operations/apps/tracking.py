@@ -1,0 +1,212 @@
+"""Follows the deployments of an operation, and reports how its apps have ended up."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+
+from mesosctl.clients.answers import Spec
+from mesosctl.clients.marathon import Deployment
+from mesosctl.clients.state import AppState
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.access import access_of
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
+from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
+from mesosctl.marathon_model.answers.release import PATIENCE
+from mesosctl.operations.apps.events import (
+    Advice,
+    AppReport,
+    AppsOutcome,
+    CrashOutput,
+    DeploymentSent,
+    EmitAppEvent,
+    LeftRunning,
+    Reached,
+    ReleaseHasFailed,
+    WatchBegan,
+    WatchEnded,
+)
+
+
+@frozen(kw_only=True)
+class WaitOptions:
+    wait: bool = True
+    timeout: float = 600.0
+    patience: float = PATIENCE
+    """See `Judgement`."""
+    stable: float = 5.0
+    """Seconds that the new instances of a release must keep running."""
+
+
+class DeploymentTracker:
+    """`known_unserved`: see `Judgement`. `asked_for_none`: the apps that are meant to have no instances."""
+
+    def __init__(
+        self,
+        connection: ClusterConnection,
+        emit: EmitAppEvent,
+        options: WaitOptions,
+        *,
+        known_unserved: Collection[str] = (),
+        asked_for_none: Collection[str] = (),
+    ) -> None:
+        self.connection = connection
+        self.emit = emit
+        self.options = options
+        self._known_unserved = known_unserved
+        self._asked_for_none = asked_for_none
+        self._reports: list[AppReport] = []
+        self.last = Snapshot({})
+        """The latest state that Marathon has shown."""
+
+    @property
+    def outcome(self) -> AppsOutcome:
+        return tuple(self._reports)
+
+    def follow(
+        self,
+        ids: Sequence[str],
+        deployment: Deployment | None,
+        title: str,
+        reached: Reached,
+        *,
+        without: Collection[str] = (),
+    ) -> None:
+        """Wait for a change that starts no new code, for as long as the timeout allows. Raises DeploymentError."""
+        title = self._announce(ids, deployment, title)
+        if not self.options.wait:
+            return
+        goal = WaitGoal(gone=reached is Reached.DESTROYED, without=without)
+        try:
+            self.watch(ids, [deployment] if deployment else [], title, goal, explains_crashes=not goal.gone)
+        except KeyboardInterrupt:
+            if deployment:
+                self._advise_after_interrupt(deployment, () if goal.gone else ids)
+            raise
+        self.report(ids, reached)
+
+    def follow_release(
+        self, definition: Spec, deployment: Deployment, title: str, reached: Reached, *, starts_new_code: bool = True
+    ) -> None:
+        """Wait until the release of one app or pod works. Raises DeploymentError as soon as it has failed."""
+        ids = [definition["id"]]
+        title = self._announce(ids, deployment, title)
+        if not self.options.wait:
+            return
+        try:
+            self.judge(
+                {ids[0]: definition}, [deployment], title, steady=self.options.stable if starts_new_code else 0.0
+            )
+        except KeyboardInterrupt:
+            self._advise_after_interrupt(deployment, ids)
+            raise
+        self.report(ids, reached)
+
+    def judge(
+        self, definitions: Mapping[str, Spec], deployments: Sequence[Deployment], title: str, *, steady: float = 0.0
+    ) -> None:
+        """Wait until these apps and pods run, are healthy and are served, and have stayed so for `steady` seconds.
+
+        Every release is judged here. Raises DeploymentError, after it has emitted the reason.
+        """
+        judgement = self.judgement(definitions)
+        try:
+            goal = WaitGoal(steady=steady, unserved=judgement.unserved)
+            self.watch(list(definitions), deployments, title, goal, judgement=judgement)
+        except DeploymentReplaced:
+            raise
+        except DeploymentError as error:
+            self._explain(error)
+            raise
+
+    def judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
+        return Judgement(definitions, self.options.patience, known_unserved=self._known_unserved)
+
+    def watch(
+        self,
+        ids: Sequence[str],
+        deployments: Sequence[Deployment],
+        title: str,
+        goal: WaitGoal,
+        *,
+        judgement: Judgement | None = None,
+        explains_crashes: bool = False,
+    ) -> None:
+        """Emit snapshots until the goal is reached. Raises DeploymentError."""
+        explained: set[str] = set()
+        succeeded = False
+        self.emit(WatchBegan(title=title, ids=tuple(ids)))
+        try:
+            for snapshot in snapshots(self.connection.marathon, ids, deployments, goal, timeout=self.options.timeout):
+                self.last = snapshot
+                self.emit(snapshot)
+                if explains_crashes:
+                    explained |= self._emit_crash_output(skipped=explained)
+                if judgement:
+                    judgement.check(snapshot)
+            succeeded = True
+        finally:
+            self.emit(WatchEnded(succeeded=succeeded))
+
+    def report(self, ids: Sequence[str], reached: Reached) -> None:
+        """Emit how these apps are doing, and how to reach them."""
+        for id in ids:
+            report = AppReport(id=id, reached=reached)
+            if app := self.last.apps.get(id):
+                report = AppReport(
+                    id=id,
+                    reached=reached,
+                    state=app,
+                    addresses=self._addresses(app),
+                    access=access_of(self.connection.marathon, self.connection.cluster, id),
+                    doubts=tuple(self._doubts(app)),
+                )
+            self._reports.append(report)
+            self.emit(report)
+
+    def rolled_back_states(self) -> tuple[AppReport, ...]:
+        """The apps of the latest snapshot, after a rollback."""
+        return tuple(
+            AppReport(id=id, reached=Reached.ROLLED_BACK, state=app, addresses=self._addresses(app))
+            for id, app in self.last.apps.items()
+        )
+
+    def _addresses(self, app: AppState) -> tuple[str, ...]:
+        return tuple(map(self.connection.reachable, app.addresses))
+
+    def _doubts(self, app: AppState) -> Iterator[str]:
+        if app.crash_loop and (crashes := self.last.crashes(app)):
+            yield f"it is running at the moment, but {crashes}; see: {self.connection.command(f'logs {app.id}')}"
+        if not app.wanted and app.id not in self._asked_for_none:
+            yield f"it is suspended; to start it, run: {self.connection.command(f'scale {app.id} 1')}"
+
+    def _announce(self, ids: Sequence[str], deployment: Deployment | None, title: str) -> str:
+        """Returns the title with the deployment's id."""
+        if deployment:
+            self.emit(DeploymentSent(deployment=deployment.id, ids=tuple(ids)))
+            title = f"{title}, deployment {deployment.id}"
+        if not self.options.wait:
+            self.emit(LeftRunning(title=title))
+        return title
+
+    def _advise_after_interrupt(self, deployment: Deployment, cancellable: Sequence[str]) -> None:
+        undo = f"; to roll it back: {self.connection.command(f'cancel {cancellable[0]}')}" if cancellable else ""
+        self.emit(Advice(text=f"the deployment {deployment.id} continues{undo}"))
+
+    def _explain(self, error: DeploymentError) -> None:
+        if not isinstance(error, ReleaseFailed):
+            self.emit(ReleaseHasFailed(text=error.what))
+            self._emit_crash_output()
+            return
+        self.emit(ReleaseHasFailed(text=error.what, id=error.id, reason=error.reason))
+        if error.instance:
+            self.emit(CrashOutput(id=error.id, excerpt=self.connection.logs().excerpt(error.id, error.instance)))
+
+    def _emit_crash_output(self, skipped: Collection[str] = ()) -> set[str]:
+        """Returns the apps that had any."""
+        crashed = set()
+        for id, app in self.last.apps.items():
+            if id not in skipped and (failure := self.last.failure(app)):
+                self.emit(CrashOutput(id=id, excerpt=self.connection.logs().excerpt(id, failure.instance)))
+                crashed.add(id)
+        return crashed

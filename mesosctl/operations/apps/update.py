@@ -1,0 +1,110 @@
+"""`app update` and `app scale`: each changes some fields of one app or pod."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from mesosctl.clients import specs
+from mesosctl.clients.answers import Spec
+from mesosctl.definitions.edit import changed, completed, is_assignment
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.judgement import ReleaseFailed
+from mesosctl.inspection.apps.lookup import find
+from mesosctl.operations.apps.admission import change_of, known_unserved
+from mesosctl.operations.apps.base import MarathonOperation
+from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
+from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
+from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+
+
+@frozen(kw_only=True)
+class UpdatePlan(AppsPlan):
+    whole: bool = False
+    """Whether the definition is sent as a whole, so that the fields which it omits get their defaults."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
+    name: str
+    arguments: Sequence[str]
+    """At most one file, and any number of `KEY=VALUE` and `KEY-`."""
+    replaces: bool = False
+    options: WaitOptions
+    force: bool = False
+    accepted: Sequence[str] = ()
+
+    def plan(self, connection: ClusterConnection) -> UpdatePlan:
+        file = self._file()
+        present = find(connection, self.name).spec
+        desired = changed(present, file, list(filter(is_assignment, self.arguments)))
+        asks_for_none = specs.stated_instances({"containers": [], **desired} if specs.is_pod(present) else desired) == 0
+        # A pod can only be replaced, and only a whole definition can leave out a field.
+        needs_whole = specs.is_pod(present) or None in desired.values()
+        if needs_whole and not self.replaces:
+            desired = completed(present, desired)
+        whole = self.replaces or needs_whole
+        desired = {**desired, "id": present["id"]}
+        change = replace(compared(present, desired, whole=whole), asks_for_none=asks_for_none)
+        plan = UpdatePlan(pending=change.kind is not ChangeKind.NONE, changes=(change,), whole=whole)
+        requests = change_of([desired], force=self.force, partial=not whole)
+        sources = {change.id: file} if file else {}
+        plan = admitted(plan, connection, requests, command="app update", accepted=self.accepted, sources=sources)
+        connection.refuse_images([desired])
+        return plan
+
+    def apply(self, plan: UpdatePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        (change,) = plan.changes
+        tracker = DeploymentTracker(
+            connection,
+            emit,
+            self.options,
+            known_unserved=known_unserved(plan.verdict),
+            asked_for_none=[change.id] if change.asks_for_none else [],
+        )
+        deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
+        definition = change.after if plan.whole else {**change.before, **change.after}
+        starts_new_code = bool(set(change.fields) - {"instances", "scaling"}) and specs.instances_of(definition) > 0
+        try:
+            title = f"update {change.id}"
+            tracker.follow_release(definition, deployment, title, Reached.DEPLOYED, starts_new_code=starts_new_code)
+        except ReleaseFailed as error:
+            undo = f"the change stays in place; to undo it, run: {connection.command(f'rollback {change.id}')}"
+            raise MesosctlError(error.what, fix="\n  ".join(filter(None, (error.fix, undo)))) from None
+        return tracker.outcome
+
+    def _file(self) -> str | None:
+        files = [argument for argument in self.arguments if not is_assignment(argument)]
+        if len(files) > 1:
+            raise UsageError("only one file can be given")
+        if self.replaces and not files:
+            raise UsageError("--replace needs a file")
+        return files[0] if files else None
+
+
+@dataclass(frozen=True, kw_only=True)
+class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
+    name: str
+    instances: int
+    options: WaitOptions
+    force: bool = False
+
+    def plan(self, connection: ClusterConnection) -> AppsPlan:
+        present = find(connection, self.name).spec
+        desired: Spec = {**specs.scaled(present, self.instances), "id": present["id"]}
+        pending = specs.instances_of(present) != self.instances
+        kind = ChangeKind.SCALE if pending else ChangeKind.NONE
+        plan = AppsPlan(
+            pending=pending, changes=(SpecChange(id=present["id"], kind=kind, before=present, after=desired),)
+        )
+        return admitted(plan, connection, change_of([desired], force=self.force, partial=True), command="app scale")
+
+    def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
+        (change,) = plan.changes
+        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
+        deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
+        reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
+        tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached)
+        return tracker.outcome
