@@ -34,7 +34,6 @@ from mesosctl.marathon_model import (
 from mesosctl.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
-from mesosctl.marathon_model.validation_limits import tree_excess
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
 from mesosctl.runtime.marathon.core.crashes import Crashes
@@ -393,9 +392,6 @@ class Marathon:
         Every reason to refuse an update belongs here, because a dry run stops after this step.
         """
         version = version or next_version(self._clock.now(), self._version)
-        # Cancelling a deployment only brings back what was stored, so it is never refused for its size.
-        if not returned and (too_large := tree_excess(old, new, self._options.limits)):
-            raise ValidationError(*too_large)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
         target = versioned(old, new, version, restart=restart, returned=returned)
         if violations := [*validate_group(target, old), *reservation_violations(old, target, self._options)]:

@@ -18,6 +18,9 @@ from mesosctl.runtime.clock import TURN_SECONDS, Clock, Timer
 from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 
+_REST_FACTOR = 3
+_LONGEST_REST_SECONDS = 0.25
+
 
 class DesiredState(msgspec.Struct, frozen=True):
     """The desired state of an app at the moment: `count` instances of `app`."""
@@ -134,6 +137,7 @@ class ReconcileQueue:
         self._apps: dict[str, None] = {}
         self._is_running = False
         self._later: Timer | None = None
+        self._rests_until = 0.0
 
     def add(self, app_id: str) -> None:
         """Reconcile this app in the next run."""
@@ -142,7 +146,7 @@ class ReconcileQueue:
     def run_soon(self) -> None:
         """Run once for all changes that arrive together: the cost of reconciling grows with the app."""
         if self._apps and self._later is None and not self._is_running:
-            self._later = self._clock.after(0, self.run)
+            self._later = self._clock.after(max(0.0, self._rests_until - self._clock.monotonic()), self.run)
 
     def run(self) -> None:
         """Reconcile until the queue is empty or the turn is over; the rest follows soon."""
@@ -152,14 +156,17 @@ class ReconcileQueue:
         if self._is_running:
             return
         self._is_running = True
-        end = self._clock.monotonic() + TURN_SECONDS
+        began = self._clock.monotonic()
         try:
             while self._apps:
                 app_id = next(iter(self._apps))
                 del self._apps[app_id]
                 self._reconcile(app_id)
-                if self._clock.monotonic() > end:
+                if self._clock.monotonic() > began + TURN_SECONDS:
                     break
         finally:
             self._is_running = False
+        # A very large app overruns its turn. A request takes several turns, and must not wait for that app in each.
+        if (took := self._clock.monotonic() - began) > 2 * TURN_SECONDS:
+            self._rests_until = self._clock.monotonic() + min(_REST_FACTOR * took, _LONGEST_REST_SECONDS)
         self.run_soon()
