@@ -1,9 +1,11 @@
-"""Whether a busy server still answers others: `python -m tests.bench.health [agent|master|marathon …] [--json FILE]`.
+"""Whether a busy server still answers others: `python -m tests.bench.health [SERVER …] [--json FILE]`.
 
 One server at a time, each a real program with many peers: an agent with real tasks, a master with simulated agents,
-and a Marathon with apps on such a master. `/health` (`/ping` of Marathon) is asked twenty times a second, over a new
-connection each time: first alone, then while another process asks for all the long answers at the same time, for each
-again a second after it has it. A question is sent when it is due, also while earlier ones wait for their answers.
+and a Marathon on such a master, with many apps or with apps at their limits.
+
+`/health` (`/ping` of Marathon) is asked twenty times a second, over a new connection each time: first alone, then while
+another process asks for all the long answers at the same time, for each again a second after it has it. A question is
+sent when it is due, also while earlier ones wait for their answers.
 
 All of them share the machine's cores: who asks for long answers, and the simulated agents, run at the lowest priority.
 What does not depend on what else runs is in CPU time: the longest step of the server's event loop, and the "work before
@@ -32,6 +34,8 @@ from statistics import median
 from typing import NamedTuple
 from unittest.mock import patch
 
+from mesosctl.marathon_model.field_table import MARATHON_LIMITS
+from tests import at_limits
 from tests.bench import marathon as marathons
 from tests.bench.framework import Framework, task
 from tests.bench.master import HOST, LIMIT, Master, SwarmProcesses, allow_files, wait_until
@@ -46,6 +50,8 @@ SECONDS = 30.0
 JSON, PROTOBUF = "application/json", "application/x-protobuf"
 NUMBER = "NUMBER"
 """Stands in a body for how often it was sent before."""
+LIMITS_OF_APPS = ("instances", "ports", "constraints", "variables", "list_length", "pattern_length", "definition_size")
+"""The costly ones that simulated agents can run."""
 
 
 class Ask(NamedTuple):
@@ -124,7 +130,8 @@ def master(folder: Path, agents: int, tasks: int) -> Iterator[Server]:
 
 
 @contextmanager
-def marathon(folder: Path, agents: int, apps: int) -> Iterator[Server]:
+def marathon(folder: Path, agents: int, apps: int, *, with_limits: bool = False) -> Iterator[Server]:
+    """`with_limits`: it also has an app at each of the `LIMITS_OF_APPS`."""
     with crowded(folder, agents, 0) as made:
         program = Marathon(folder, f"{HOST}:{made.port}", f"file://{folder / 'state'}")
         try:
@@ -132,6 +139,10 @@ def marathon(folder: Path, agents: int, apps: int) -> Iterator[Server]:
                 marathons.start_leading(program, "--disable_ha")
             group = {"id": marathons.GROUP, "apps": [marathons.app(f"app-{number}") for number in range(apps)]}
             program.change("PUT", "/v2/groups", group)
+            for limit in MARATHON_LIMITS if with_limits else ():
+                if limit.name in LIMITS_OF_APPS:
+                    id = f"/limits/{limit.name.replace('_', '-')}"
+                    program.change("POST", "/v2/apps", {**at_limits.app_at(limit.name, limit.default), "id": id})
             marathons.wait_until_deployed(program)
             steps = folder / str(program.pid)
             yield Server(program.port, "/ping", OF_MARATHONS, program.pid, steps, "/v2/events")
@@ -274,7 +285,7 @@ def ask(port: int, wanted: Ask, number: int = 0) -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m tests.bench.health", description=__doc__)
-    parser.add_argument("servers", nargs="*", metavar="agent|master|marathon", help="default: all three")
+    parser.add_argument("servers", nargs="*", metavar="agent|master|marathon|limits", help="default: all")
     parser.add_argument("--seconds", type=float, default=SECONDS, help="idle, and as long again loaded")
     parser.add_argument("--agent-tasks", type=int, default=500)
     parser.add_argument("--agents", type=int, default=1000, help="simulated, of the master; Marathon's has 100")
@@ -286,6 +297,7 @@ def main() -> None:
         "agent": partial(agent, tasks=options.agent_tasks),
         "master": partial(master, agents=options.agents, tasks=options.tasks),
         "marathon": partial(marathon, agents=100, apps=options.apps),
+        "limits": partial(marathon, agents=100, apps=0, with_limits=True),
     }
     if unknown := set(options.servers) - set(servers):
         parser.error(f"unknown server: {', '.join(sorted(unknown))}")
