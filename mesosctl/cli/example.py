@@ -12,7 +12,7 @@ EXAMPLES = {
     "hello": "A shell command that writes to its log.",
     "web": "Two web servers with a health check.",
     "nginx": "The guide's nginx, in a Docker container.",
-    "inventory": "An inventory with every key, its default and its meaning.",
+    "inventory": "The inventory of a secured cluster with five hosts.",
 }
 
 
@@ -27,8 +27,8 @@ def example(name: str | None) -> None:
         for each, what in EXAMPLES.items():
             click.echo(f"{each:<11}{what}")
     elif name == "inventory":
-        from mesosctl.inventory.example import example as inventory
+        from mesosctl.inventory.example import EXAMPLE
 
-        click.echo(inventory(), nl=False)
+        click.echo(EXAMPLE, nl=False)
     else:
         click.echo(importlib.resources.files("mesosctl").joinpath(FOLDER, f"{name}.json").read_text(), nl=False)

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
 
 from mesosctl.cli.common import (
+    Function,
     RunOptions,
     ask_login_option,
     ask_sudo_option,
@@ -19,11 +21,24 @@ from mesosctl.cli.common import (
 from mesosctl.errors import ExitCode, UsageError
 
 if TYPE_CHECKING:
+    from mesosctl.inventory.effective import EffectiveSetting
     from mesosctl.inventory.load import Loaded
+
+_VALUE_WIDTH = 32
+
+
+def _role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
+    return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
 
 
 @click.command(short_help="Write a commented inventory for the given hosts.")
-@click.argument("hosts", metavar="HOST...", nargs=-1, required=True)
+@click.argument("hosts", metavar="[HOST]...", nargs=-1)
+@_role_option("master", "--masters", help="The hosts of the masters. Default: the first three.")
+@_role_option("agent", "--agents", "--slaves", help="The agents, in addition to every HOST without another role.")
+@_role_option("zookeeper", "--zookeepers", help="The hosts of ZooKeeper. Default: the masters.")
+@_role_option("marathon", "--marathons", help="The hosts of Marathon. Default: the masters.")
+@_role_option("ingress", "--ingress", help="The hosts of the ingress. Default: the first two, none with --masters.")
+@_role_option("monitoring", "--monitoring", help="The hosts of Prometheus and Alertmanager.")
 @click.option("--name", default="mesos", show_default=True, help="Name of the cluster.")
 @click.option(
     "-o",
@@ -55,6 +70,7 @@ if TYPE_CHECKING:
 @click.pass_context
 def init(
     ctx: click.Context,
+    /,
     hosts: tuple[str, ...],
     name: str,
     output: str,
@@ -65,19 +81,26 @@ def init(
     dry_run: bool,
     ask_login: bool,
     ask_sudo: bool,
+    **by_role: tuple[str, ...],
 ) -> int:
     """Write a commented inventory for the given hosts.
 
     A HOST is [NAME=][USER@]ADDRESS[:PORT], for example node1=admin@192.0.2.11. With three or more hosts, the first
     three run ZooKeeper, a Mesos master and Marathon, and the others are agents. The first two are also the ingress,
-    at ports 80 and 443. The cluster will need passwords and use TLS, unless --open is given. An existing file is never
-    overwritten.
+    at ports 80 and 443. To choose the roles yourself, use --masters, --agents and the others. The cluster will need
+    passwords and use TLS, unless --open is given. An existing file is never overwritten.
 
     With --from, the hosts already run a cluster that was set up without mesosctl. They are read over SSH and not
     changed. The inventory describes what they run, so that mesosctl can take the cluster over.
     """
-    from mesosctl.inventory.initial import initial, refuse_existing, targets, write_new
+    from mesosctl.inventory.initial import initial, refuse_existing, with_roles, write_new
+    from mesosctl.model import Role
 
+    listed = {role: by_role[role] for role in Role if by_role.get(role)}
+    if existing and listed:
+        raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
+    if not (hosts or listed):
+        raise click.UsageError("Missing argument 'HOST...'.")
     if domains and (existing or is_open):
         raise UsageError(
             f"--domain needs the certificate authority of a secured cluster, which --{'from' if existing else 'open'} "
@@ -97,20 +120,22 @@ def init(
         return take_over(hosts, name if given else None, key_file, output, options) or done
     if ask_login or ask_sudo:
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
-    text = initial(name, targets(hosts), secure=not is_open, key_file=key_file, domains=domains)
+    given_hosts, roles = with_roles(hosts, listed)
+    text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
     if output == "-":
         click.echo(text, nl=False)
         return done
     write_new(Path(output), text)
-    click.echo(f"{output} written; next: mesosctl validate {output}")
+    click.echo(f"{output} written; next: mesosctl bootstrap {output}")
     return ExitCode.OK
 
 
 @click.command(short_help="Check an inventory and report all problems at once.")
 @click.option("--no-secrets", is_flag=True, help="Do not require the variables and files that secrets refer to.")
+@click.option("--effective", is_flag=True, help="Also list every setting with its value, and where that comes from.")
 @output_option
 @inventory_option
-def validate(inventory: Path, no_secrets: bool, output: str) -> int:
+def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) -> int:
     """Check an inventory and report all problems at once.
 
     Exits with 0 if there are no errors (there may be warnings), otherwise with 3.
@@ -118,11 +143,15 @@ def validate(inventory: Path, no_secrets: bool, output: str) -> int:
     from mesosctl.inventory.load import read
 
     loaded = read(inventory, require_secrets=not no_secrets)
+    settings = _effective_settings(loaded) if effective else None
     if output != "text":
-        _print_document(inventory, loaded, output)
+        _print_document(inventory, loaded, settings, output)
     else:
         for problem in loaded.problems:
             click.echo(str(problem), err=True)
+        for note in _notes(loaded):
+            click.echo(f"note: {note}", err=True)
+        _print_settings(settings or ())
         click.echo(_summary(inventory, loaded), err=bool(loaded.errors))
     return ExitCode.INVALID_INVENTORY if loaded.errors else ExitCode.OK
 
@@ -169,6 +198,25 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
     print_document(found.document(), "json")
 
 
+def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
+    from mesosctl.inventory.effective import effective_settings
+
+    return effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
+
+
+def _notes(loaded: Loaded) -> list[str]:
+    from mesosctl.model.origins import notes
+
+    return notes(loaded.cluster.origins.left_out) if loaded.cluster else []
+
+
+def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
+    key_width = max((len(setting.key) for setting in settings), default=0)
+    for setting in settings:
+        origin = click.style(f"# {setting.described_origin}", fg="bright_black")
+        click.echo(f"{setting.key + ':':<{key_width + 1}} {setting.text:<{_VALUE_WIDTH}}  {origin}")
+
+
 def _summary(inventory: Path, loaded: Loaded) -> str:
     counts = ", ".join(
         f"{len(found)} {word}{'' if len(found) == 1 else 's'}"
@@ -182,13 +230,16 @@ def _summary(inventory: Path, loaded: Loaded) -> str:
     return f"{valid}; {counts}" if counts else valid
 
 
-def _print_document(inventory: Path, loaded: Loaded, output: str) -> None:
+def _print_document(inventory: Path, loaded: Loaded, settings: Sequence[EffectiveSetting] | None, output: str) -> None:
     cluster = loaded.cluster
-    result = {
+    result: dict[str, object] = {
         "inventory": str(inventory),
         "valid": not loaded.errors,
         "cluster": cluster.name if cluster else None,
         "hosts": [host.name for host in cluster.hosts] if cluster else [],
         "problems": [problem.as_dict() for problem in loaded.problems],
+        "notes": _notes(loaded),
     }
+    if settings is not None:
+        result["settings"] = [setting.as_dict() for setting in settings]
     print_document(result, output)

@@ -9,11 +9,9 @@ from typing import Any
 from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError
-from mesosctl.inventory import editions, host_settings, lists
+from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
-from mesosctl.inventory.spec_lists import LISTS
-from mesosctl.inventory.unnamed import provisional_name
-from mesosctl.model import Cluster, Host, Keys, Mesos, Role, Secret, Ssh, Tls
+from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
 from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
@@ -37,9 +35,9 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     be used for anything else.
     """
     values = dict(values)
-    has_lists = lists.is_used(reader)
+    has_lists = spec_lists.are_used(reader)
     declared = _declared_hosts(values, reader)
-    name = values.pop("name", None) or provisional_name(path, _addresses_of_masters(declared))
+    name = values.pop("name", None) or _provisional_name(path, declared)
     ssh = values.pop("ssh", Ssh())
     ids = _provisional_ids(declared) if has_lists else _zookeeper_ids(declared, reader)
     folder = state_home() / name
@@ -50,6 +48,8 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
         values["mesos"] = replace(values.get("mesos", Mesos()), prefix=Clusterd.PREFIX)
+    if "no_proxy" in values:
+        values["proxy"] = _with_exceptions(values.get("proxy", Proxy()), values.pop("no_proxy"), reader)
     if has_lists:
         values.setdefault("defaults", editions.FIRST)
     own = [values.pop(role, None) or section.model() for role, section in OWN.items()]
@@ -71,23 +71,35 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
 def _declared_hosts(values: dict[str, Any], reader: SettingsReader) -> Mapping[str, dict[str, Any]]:
     """Takes the hosts out of the values, in whichever form the inventory has them."""
     by_name: Mapping[str, dict[str, Any]] = values.pop("hosts", {})
-    by_role = {role: values.pop(key) for role, key in LISTS.items() if key in values}
-    if not lists.is_used(reader):
+    if not spec_lists.are_used(reader):
         return by_name
     if not reader.given(("hosts",)):
-        return lists.as_hosts(by_role, reader)
-    for role in by_role:
-        reader.complain(
-            (LISTS[role],),
-            "an inventory has either lists of hosts or `hosts`, not both",
-            expected=f"the role {role} in the `roles` of these hosts",
-        )
+        from mesosctl.inventory import lists  # only here: every command reads an inventory
+
+        return lists.as_hosts(values, reader)
+    for role, key in spec_lists.LISTS.items():
+        if values.pop(key, None) is not None:
+            message = "an inventory has either lists of hosts or `hosts`, not both"
+            reader.complain((key,), message, expected=f"the role {role} in the `roles` of these hosts")
     reader.invalidate(("hosts", ANY))
     return by_name
 
 
-def _addresses_of_masters(declared: Mapping[str, dict[str, Any]]) -> list[str]:
-    return [given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ())]
+def _provisional_name(path: Path, declared: Mapping[str, dict[str, Any]]) -> str:
+    from mesosctl.inventory.unnamed import provisional_name  # it loads OpenSSL
+
+    masters = (given.get("address", name) for name, given in declared.items() if Role.MASTER in given.get("roles", ()))
+    return provisional_name(path, masters)
+
+
+def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) -> Proxy:
+    if reader.given(("proxy", "no_proxy")):
+        reader.complain(("no_proxy",), "`no_proxy` and `proxy.no_proxy` mean the same; remove one")
+    reader.place(("proxy", "no_proxy"), reader.where(("no_proxy",)))
+    for key in ("hosts", "domains", "cidrs", "nodes"):
+        if reader.given(("no_proxy", key)):
+            reader.place(("proxy", "no_proxy", key), reader.where(("no_proxy", key)))
+    return replace(proxy, no_proxy=no_proxy)
 
 
 def _with_names(cluster: Cluster) -> Cluster:

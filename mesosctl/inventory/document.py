@@ -83,16 +83,14 @@ class Document:
         gap = " " if start == end else ""
         return self._edited([_Splice(start, end, gap + (written or value))], {path: value})
 
-    def with_key(self, key: str, value: Any, written: str, *, line: int) -> Document:
-        """With a new top-level key in this line."""
-        start = self._line_start(line)
-        text = f"{' ' * (self._root.mark.column - 1)}{key}: {written}{self._newline}"
-        return self._edited([_Splice(start, start, self._line_end_before(start) + text)], {(key,): value})
-
-    @property
-    def first_line(self) -> int:
-        """The line of the first key."""
-        return self._root.mark.line
+    def with_key(self, path: KeyPath, value: Any, written: str, *, line: int = 0) -> Document:
+        """With a new key in this line; by default before the other keys of its mapping."""
+        mapping = self.node(path[:-1])
+        if not isinstance(mapping, nodes.Mapping):
+            raise UnsafeEdit
+        start = self._line_start(line or mapping.mark.line)
+        text = f"{' ' * (mapping.mark.column - 1)}{path[-1]}: {written}{self._newline}"
+        return self._edited([_Splice(start, start, self._line_end_before(start) + text)], {path: value})
 
     @property
     def end_line(self) -> int:
@@ -139,7 +137,7 @@ class Document:
         if items:
             return self.with_items({(key,): lambda old: [old, item] if old == items[-1] else [old]})
         if node is None:
-            return self.with_key(key, [item], flow((item,)), line=self.end_line)
+            return self.with_key((key,), [item], flow((item,)), line=self.end_line)
         start = self._offset(node.mark)
         if isinstance(node, nodes.Sequence):
             return self._edited([_Splice(start + 1, start + 1, flow(item))], {(key,): [item]})

@@ -19,6 +19,7 @@ from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.spec_lists import list_keys
+from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Host, ProxyUrl
 from mesosctl.settings import host_entry
@@ -28,6 +29,7 @@ from mesosctl.settings.reader import KeyPath
 from mesosctl.text import decoded, utf16
 
 _NAME_KEYS = ("name", "cluster")
+_SCHEMES = ("http", "https", "ftp")
 
 
 def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
@@ -110,7 +112,7 @@ def with_secure(path: Path, value: bool | str) -> bytes:
         if document.node(("secure",)):
             return document.with_value(("secure",), text).data
         names = (document.line_numbers((key,)).start + 1 for key in _NAME_KEYS if document.node((key,)))
-        return document.with_key("secure", text, text, line=next(names, document.first_line)).data
+        return document.with_key(("secure",), text, text, line=next(names, 0)).data
 
 
 def name_in(data: bytes) -> str | None:
@@ -131,7 +133,7 @@ def with_name(path: Path, data: bytes, name: str) -> bytes:
             if document.node((key,)):
                 return document.with_value((key,), name).data
         written = f"{name}  # chosen by mesosctl; delete this line in a copy for another cluster"
-        return document.with_key("name", name, written, line=document.first_line).data
+        return document.with_key(("name",), name, written).data
 
 
 def with_proxy(path: Path, url: ProxyUrl) -> bytes:
@@ -139,12 +141,15 @@ def with_proxy(path: Path, url: ProxyUrl) -> bytes:
     with _or_by_hand(path, f"write {url} below `proxy`, then run: mesosctl proxy set"):
         document = Document(read(path))
         if not document.node(("proxy",)):
-            return document.with_key("proxy", str(url), _url(str(url)), line=document.end_line).data
-        schemes: list[KeyPath] = [
-            ("proxy", scheme) for scheme in ("http", "https", "ftp") if document.value(("proxy", scheme))
-        ]
+            return document.with_key(("proxy",), str(url), _url(str(url)), line=document.end_line).data
+        words = (word for key in _SCHEMES for word in (key, *PROXY.keys[key].synonyms))
+        schemes: list[KeyPath] = [("proxy", word) for word in words if document.value(("proxy", word))]
+        if not schemes and isinstance(document.value(("proxy",)), dict):
+            for scheme in ("https", "http"):
+                document = document.with_key(("proxy", scheme), str(url), _url(str(url)))
+            return document.data
         for key in schemes or [("proxy",)]:
-            login = re.search(r"(?<=://).*@", str(document.value(key)))
+            login = re.match(r".*@", str(document.value(key)).split("://", 1)[-1])
             address = str(url).replace("://", f"://{login[0] if login else ''}", 1)
             document = document.with_value(key, address, written=_url(address))
         return document.data

@@ -105,8 +105,15 @@ FIRST, LATEST = min(EDITIONS), max(EDITIONS)
 
 def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
     """The cluster with the defaults of its edition wherever the inventory is silent."""
+    if cluster.defaults:
+        return _with_edition(cluster, cluster.defaults, reader)
+    missing = _with_edition(cluster, LATEST, reader).origins.edition
+    return replace(cluster, origins=replace(cluster.origins, missing_defaults=missing))
+
+
+def _with_edition(cluster: Cluster, number: int, reader: SettingsReader) -> Cluster:
     applied, left_out = [], []
-    for default in EDITIONS.get(cluster.defaults or 0, ()):
+    for default in EDITIONS[number]:
         if reader.mentions(default.path):
             continue
         unmet = next((need for need in default.needs if not need.is_met(cluster)), None)

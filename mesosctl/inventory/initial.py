@@ -1,4 +1,4 @@
-"""The inventory that `mesosctl init` writes: the hosts with sensible roles, settings for production, and the usual
+"""The inventory that `mesosctl init` writes: the hosts with their roles, the edition of the defaults, and the usual
 other keys commented out."""
 
 from __future__ import annotations
@@ -6,15 +6,17 @@ from __future__ import annotations
 import os
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from itertools import count
 from pathlib import Path
 from typing import NamedTuple
 
 from mesosctl.errors import RefusedError, UsageError
+from mesosctl.inventory import editions
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec import HARDENING, INVENTORY
+from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
@@ -24,39 +26,11 @@ from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
 from mesosctl.tasks.ingress.settings import SETTINGS as INGRESS
 
-_SERVERS = (Role.ZOOKEEPER, Role.MASTER, Role.MARATHON)
 _ENSEMBLE = 3
 """Hosts that each run ZooKeeper, a master and Marathon, if there are that many."""
 _INGRESSES = 2
 """So that a client can fall back. They are the first hosts, which are servers: those keep the addresses that DNS points
 at, reboot one at a time, and in a larger cluster run no task that could occupy a service port."""
-_TASKS = """\
-tasks:
-  enforce_mem: true       # a task that exceeds its `mem` is killed
-  log_size: 10MB          # logs are rotated at this size,
-  log_files: 5            # and this many files are kept per log
-  image_retention: 7days  # unused Docker images are removed, unless an app needs them
-"""
-_MARATHON = """\
-marathon:
-  # port: 8080
-  secrets: true  # store passwords and files for apps, encrypted: mesosctl secret
-  flags:
-    # Persistent volumes need a role and a principal. Do not change them later.
-    mesos_role: marathon
-    mesos_authentication_principal: marathon
-    enable_features: task_killing,maintenance_mode
-"""
-_HARDENED: dict[str, object] = {
-    **dict.fromkeys(("no_new_privileges", "private_directories", "private_images"), True),
-    "admin_credentials": (),
-    "protect_zookeeper_root": True,
-    "restrict_node_key": True,
-    "task_user": "mesos-task",
-    "group_users": True,
-    "protect_monitoring": True,
-}
-"""The value of each key of `hardening` in a new cluster."""
 
 
 class GivenHost(NamedTuple):
@@ -73,7 +47,38 @@ def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) 
 
     Raises UsageError.
     """
-    entries = [_entry(argument) for argument in arguments]
+    return _named([_entry(argument) for argument in arguments], are_named_after_address=are_named_after_address)
+
+
+def with_roles(
+    arguments: Sequence[str], listed: Mapping[Role, Sequence[str]]
+) -> tuple[tuple[GivenHost, ...], dict[Role, list[GivenHost]]]:
+    """The hosts of the arguments and of the options that list hosts by role, and the hosts of each such role.
+
+    An option may have several hosts, separated by commas. Raises UsageError.
+    """
+    words = [(role, word) for role in listed for text in listed[role] for word in text.replace(",", " ").split()]
+    entries = host_entry.with_addresses([_entry(word) for word in (*arguments, *(word for _, word in words))])
+    unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
+    places = {entry.address.lower(): place for place, entry in enumerate(unique)}
+    for entry in mentions:
+        place = places.setdefault(entry.address.lower(), len(unique))
+        if place == len(unique):
+            unique.append(entry)
+        try:
+            unique[place] = host_entry.merged(unique[place], entry)
+        except Wrong as wrong:
+            raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
+    if not unique:
+        raise UsageError("no host is given", fix=f"give hosts as {host_entry.SYNTAX}")
+    hosts = _named(unique, are_named_after_address=False)
+    roles: dict[Role, list[GivenHost]] = {}
+    for (role, _), entry in zip(words, mentions, strict=True):
+        roles.setdefault(role, []).append(hosts[places[entry.address.lower()]])
+    return hosts, roles
+
+
+def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:
     taken = {entry.name for entry in entries if entry.name}
     hosts = []
     for entry in entries:
@@ -81,7 +86,7 @@ def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) 
         name = entry.name or (free_name(taken) if is_numbered else name_of(entry.address))
         taken.add(name)
         hosts.append(GivenHost(name, entry.address, entry.user or "root", entry.port or 22))
-    repeated = [name for name, count in Counter(host.name.lower() for host in hosts).items() if count > 1]
+    repeated = [name for name, times in Counter(host.name.lower() for host in hosts).items() if times > 1]
     if repeated:
         raise UsageError(f"the host {repeated[0]} is given twice")
     return tuple(hosts)
@@ -89,12 +94,15 @@ def targets(arguments: Sequence[str], *, are_named_after_address: bool = False) 
 
 def _entry(argument: str) -> HostEntry:
     try:
-        return host_entry.parse(argument)
+        entry = host_entry.parse(argument)
     except Wrong as wrong:
         shown = re.sub(r":[^@]*@", ":***@", argument)
         if wrong.message:
             raise UsageError(f"`{shown}`: {wrong.message}") from None
         raise UsageError(f"`{shown}` is not a valid host", fix=f"use the form {host_entry.SYNTAX}") from None
+    if entry.is_for_zookeeper:
+        raise UsageError(f"`{argument}` is not a valid host", fix=f"use the form {host_entry.SYNTAX}")
+    return entry
 
 
 def initial(
@@ -104,63 +112,56 @@ def initial(
     secure: bool = False,
     key_file: Path | None = None,
     domains: Sequence[str] = (),
+    listed: Mapping[Role, Sequence[GivenHost]] | None = None,
 ) -> str:
-    """The text of an inventory for these hosts. Raises UsageError."""
+    """The text of an inventory for these hosts. `listed` has the hosts of the roles that the operator has chosen.
+
+    Raises UsageError.
+    """
+    listed = listed or {}
     user, port = usual_login(hosts)
+    roles = _roles(hosts, listed, needs_ingress=bool(domains))
     lines = [
-        "# The inventory of a cluster for mesosctl. Check it with `mesosctl validate`; the commented-out lines show",
-        "# other common keys; `mesosctl schema` lists them all.",
+        "# The inventory of a cluster for mesosctl. The commented-out lines show other common keys;",
+        "# `mesosctl validate --effective` lists all of them, with their values.",
         "",
         f"name: {flow(_parsed(form.CLUSTER_NAME, cluster, cluster))}",
-        *(["", *comment(INVENTORY.keys["secure"].doc, ""), "secure: true"] if secure else []),
         "",
-        *comment(HARDENING.doc, ""),
-        "hardening:",
-        *(
-            line
-            for name, key in HARDENING.keys.items()
-            for line in (*comment(key.doc, "  "), f"  {name}: {flow(_HARDENED[name])}")
-        ),
+        "# The edition of the defaults for production: limits for tasks, DNS names, secrets, firewall rules and more.",
+        f"defaults: {editions.LATEST}",
         "",
-        *comment(INVENTORY.keys["volume_retention"].doc, ""),
-        "volume_retention: 7days",
-        "",
-        *comment(INVENTORY.keys["firewall"].doc, ""),
-        "firewall: managed",
-        "",
-        *comment(INVENTORY.keys["tasks"].doc, ""),
-        *_TASKS.splitlines(),
-        "",
-        *comment(INVENTORY.keys["names"].doc, ""),
-        "names:",
-        "  enabled: true",
+        *comment(INVENTORY.keys["secure"].doc, ""),
+        f"secure: {flow(secure)}",
         "",
         "# How to reach the hosts and become root on them.",
         "ssh:",
-        f"  user: {flow(user)}",
-        *([f"  port: {port}"] if port != 22 else []),
-        *(["  sudo: true"] if user != "root" else []),
-        *([f"  key: {flow(str(key_file))}"] if key_file else []),
-        *_commented(_ssh_keys(user, has_key=bool(key_file)), "  "),
+        *_ssh(user, port, key_file),
         "",
         "# Hosts with the role `ingress` serve apps at ports 80 and 443, and at their service ports (docs/ingress.md).",
         "# Never change a zookeeper_id, or reuse it for another host.",
         "hosts:",
+        *_hosts(hosts, roles, user, port),
     ]
-    for index, host in enumerate(hosts):
-        lines += _host(host, _roles(index, len(hosts)), index + 1, user, port)
+    if roles[Role.INGRESS] and Role.INGRESS not in listed and not domains:
+        lines += ["", *comment(INVENTORY.keys["optional_roles"].doc, ""), "optional_roles: [ingress]"]
     if secure:
         lines += ["", *_ingress(domains)]
     for key in INVENTORY.keys.values():
         if key.common and key.name != "ssh":
-            lines += ["", *comment(key.doc, "")]
-            if key.name == "marathon":
-                lines += _MARATHON.splitlines()
-            elif isinstance(key.kind, Section):
-                lines += _commented({key.name: key.kind}, "")
-            else:
-                lines.append(f"# {key.name}: {flow(key.default)}")
+            value = key.kind if isinstance(key.kind, Section) else flow(key.default)
+            lines += ["", *comment(key.doc, ""), *_commented({key.name: value}, "")]
     return "\n".join(lines) + "\n"
+
+
+def _ssh(user: str, port: int, key_file: Path | None) -> Iterator[str]:
+    yield f"  user: {flow(user)}"
+    if port != 22:
+        yield f"  port: {port}"
+    if user != "root":
+        yield "  sudo: true"
+    if key_file:
+        yield f"  key: {flow(str(key_file))}"
+    yield from _commented(_ssh_keys(user, has_key=bool(key_file)), "  ")
 
 
 def _ingress(domains: Sequence[str]) -> list[str]:
@@ -188,23 +189,42 @@ def free_name(taken: set[str]) -> str:
     return f"node{number}"
 
 
-def _roles(index: int, count: int) -> tuple[Role, ...]:
-    """Three servers, and agents. With fewer hosts, they share the roles."""
-    is_server = index < (_ENSEMBLE if count >= _ENSEMBLE else 1)
-    is_agent = not is_server or count <= _ENSEMBLE
-    return _SERVERS * is_server + (Role.AGENT,) * is_agent + (Role.INGRESS,) * (index < _INGRESSES)
+def _roles(
+    hosts: Sequence[GivenHost], listed: Mapping[Role, Sequence[GivenHost]], *, needs_ingress: bool
+) -> dict[Role, Sequence[GivenHost]]:
+    """The hosts of each role. By default three servers, and agents; fewer hosts share the roles."""
+    masters = listed.get(Role.MASTER) or hosts[: _ENSEMBLE if len(hosts) >= _ENSEMBLE else 1]
+    gets_ingress = needs_ingress or Role.MASTER not in listed
+    with_role = {*masters, *(host for of_role in listed.values() for host in of_role)}
+    agents = [*listed.get(Role.AGENT, ()), *(host for host in hosts if host not in with_role)]
+    if Role.AGENT not in listed and (not agents or (Role.MASTER not in listed and len(hosts) <= _ENSEMBLE)):
+        agents = list(hosts)
+    return {
+        Role.ZOOKEEPER: listed.get(Role.ZOOKEEPER, masters),
+        Role.MASTER: masters,
+        Role.MARATHON: listed.get(Role.MARATHON, masters),
+        Role.AGENT: agents,
+        Role.INGRESS: listed.get(
+            Role.INGRESS, [*dict.fromkeys((*masters, *hosts))][:_INGRESSES] if gets_ingress else ()
+        ),
+        Role.MONITORING: listed.get(Role.MONITORING, ()),
+    }
 
 
-def _host(host: GivenHost, roles: tuple[Role, ...], number: int, user: str, port: int) -> Iterator[str]:
-    yield f"  {flow(host.name)}:"
-    if host.address != host.name:
-        yield f"    address: {flow(host.address)}"
-    yield f"    roles: {flow(roles)}"
-    if Role.ZOOKEEPER in roles:
-        yield f"    zookeeper_id: {number}"
-    ssh = own_login(host, user, port)
-    if ssh:
-        yield f"    ssh: {flow(ssh)}"
+def _hosts(
+    hosts: Sequence[GivenHost], roles: Mapping[Role, Sequence[GivenHost]], user: str, port: int
+) -> Iterator[str]:
+    members = {role: set(of_role) for role, of_role in roles.items()}
+    zookeeper_ids = count(1)
+    for host in hosts:
+        yield f"  {flow(host.name)}:"
+        if host.address != host.name:
+            yield f"    address: {flow(host.address)}"
+        yield f"    roles: {flow(tuple(role for role in members if host in members[role]))}"
+        if host in members[Role.ZOOKEEPER]:
+            yield f"    zookeeper_id: {next(zookeeper_ids)}"
+        if ssh := own_login(host, user, port):
+            yield f"    ssh: {flow(ssh)}"
 
 
 def usual_login(hosts: Sequence[GivenHost]) -> tuple[str, int]:

@@ -5,16 +5,26 @@ The order of the lists means nothing: the hosts are sorted, so reordering change
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 from ipaddress import ip_address
-from typing import Any
+from typing import Any, NamedTuple
 
 from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS
-from mesosctl.model import Role
+from mesosctl.model import MarathonSettings, Mesos, Role, Zookeeper
+from mesosctl.settings import host_entry
 from mesosctl.settings.host_entry import HostEntry
+from mesosctl.settings.kinds import Wrong
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import ANY, SettingsReader
+
+
+class _Mention(NamedTuple):
+    """An entry of a list."""
+
+    mark: Mark
+    role: Role
+    entry: HostEntry
 
 
 @dataclass(slots=True)
@@ -26,18 +36,21 @@ class _Listed:
     roles: set[Role] = field(default_factory=set)
 
 
-def is_used(reader: SettingsReader) -> bool:
-    return any(reader.given((key,)) or reader.broken((key,)) for key in LISTS.values())
+def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[str, Any]]:
+    """Takes the lists out of an inventory's values, and returns the values that `hosts` would have.
 
-
-def as_hosts(
-    lists: Mapping[Role, Sequence[tuple[HostEntry, Mark]]], reader: SettingsReader
-) -> dict[str, dict[str, Any]]:
-    """The values that `hosts` would have. Later problems with a host point to its first entry."""
+    Later problems with a host point to its first entry.
+    """
+    mentions = [_Mention(mark, role, entry) for role, key in LISTS.items() for entry, mark in values.pop(key, ())]
+    mentions.sort(key=lambda mention: mention.mark)
+    for mention in mentions:
+        _take_zookeeper_parts(mention, values, reader)
+    mentions = [_without_service_port(mention, values) for mention in mentions]
+    _refuse_other_client_ports(mentions, reader)
     if any(reader.broken((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
     hosts: dict[str, dict[str, Any]] = {}
-    for listed in sorted(_merged(lists, reader), key=_order):
+    for listed in sorted(_merged(mentions, reader), key=_order):
         entry = listed.entry
         name = entry.name or name_of(entry.address)
         if name in hosts:
@@ -61,34 +74,68 @@ def name_of(address: str) -> str:
     return f"{name}0" if name.endswith("-") else name
 
 
-def _merged(lists: Mapping[Role, Sequence[tuple[HostEntry, Mark]]], reader: SettingsReader) -> list[_Listed]:
-    """One host for all entries with the same address. An entry may also be the name that another one gives."""
-    entries = sorted(((mark, role, entry) for role in lists for entry, mark in lists[role]), key=lambda item: item[0])
-    addresses = {entry.name.lower(): entry.address for _, _, entry in entries if entry.name}
+def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> None:
+    """The ports of a line of zoo.cfg become the ensemble's. The path of a zk:// address must be one that it has."""
+    entry, zookeeper = mention.entry, values.get("zookeeper", Zookeeper())
+    if entry.is_for_zookeeper and mention.role is not Role.ZOOKEEPER:
+        reader.error(mention.mark, "an address of ZooKeeper belongs in `zookeepers`")
+        return
+    paths = (values.get("mesos", Mesos()).zk_path, values.get("marathon", MarathonSettings()).zk_path)
+    if entry.zk_path and entry.zk_path not in paths:
+        expected = f"{paths[0]}, or `mesos.zk_path: {entry.zk_path}`"
+        reader.error(mention.mark, f"the masters do not use the path {entry.zk_path}", expected=expected)
+    for key, port in zip(("peer_port", "election_port"), entry.peer_ports, strict=False):
+        if not reader.given(("zookeeper", key)):
+            reader.place(("zookeeper", key), mention.mark)
+            zookeeper = values["zookeeper"] = replace(zookeeper, **{key: port})
+        elif getattr(zookeeper, key) != port:
+            message = f"the ensemble's {key} is {getattr(zookeeper, key)}, not {port}"
+            reader.error(mention.mark, message, expected="the same ports on all servers")
+
+
+def _without_service_port(mention: _Mention, values: dict[str, Any]) -> _Mention:
+    """The guide writes a master as HOST:5050. That is the port of the listed service, where sshd cannot be."""
+    mesos = values.get("mesos", Mesos())
+    ports = {
+        Role.ZOOKEEPER: values.get("zookeeper", Zookeeper()).client_port,
+        Role.MASTER: mesos.master.port,
+        Role.AGENT: mesos.agent.port,
+        Role.MARATHON: values.get("marathon", MarathonSettings()).port,
+    }
+    if mention.entry.port != ports.get(mention.role):
+        return mention
+    return mention._replace(entry=mention.entry._replace(port=None))
+
+
+def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsReader) -> None:
+    """A port that is left in a zk:// address would be taken for that of sshd."""
+    servers = [mention for mention in mentions if mention.role is Role.ZOOKEEPER]
+    if not any(server.entry.scheme for server in servers):
+        return
+    for server in servers:
+        if port := server.entry.port:
+            message = f"ZooKeeper does not listen on port {port}"
+            reader.error(server.mark, message, expected=f"its port, or `zookeeper.client_port: {port}`")
+
+
+def _merged(mentions: Sequence[_Mention], reader: SettingsReader) -> list[_Listed]:
+    """One host for all entries with the same address."""
     hosts: dict[str, _Listed] = {}
-    for mark, role, entry in entries:
-        if not entry.name:
-            entry = entry._replace(address=addresses.get(entry.address.lower(), entry.address))
+    entries = host_entry.with_addresses([mention.entry for mention in mentions])
+    for (mark, role, _), entry in zip(mentions, entries, strict=True):
         listed = hosts.setdefault(entry.address.lower(), _Listed(entry, mark))
         if role in listed.roles:
             reader.warning(mark, f"{entry.address} is listed twice in `{LISTS[role]}`")
         listed.roles.add(role)
-        _complete(listed, entry, mark, reader)
+        try:
+            listed.entry = host_entry.merged(listed.entry, entry)
+        except Wrong as wrong:
+            reader.error(mark, wrong.message, expected=wrong.expected)
     implied = [role for role in ON_THE_MASTERS if not reader.given((LISTS[role],))]
     for listed in hosts.values():
         if Role.MASTER in listed.roles:
             listed.roles.update(implied)
     return list(hosts.values())
-
-
-def _complete(listed: _Listed, entry: HostEntry, mark: Mark, reader: SettingsReader) -> None:
-    for part in ("name", "user", "port"):
-        known, given = getattr(listed.entry, part), getattr(entry, part)
-        if known is None:
-            listed.entry = listed.entry._replace(**{part: given})
-        elif given not in (None, known):
-            message = f"{entry.address} has the {part} {given} here, but {known} in an earlier entry"
-            reader.error(mark, message, expected=f"one {part} for each host; it is enough to give it once")
 
 
 def _order(listed: _Listed) -> tuple[bool, int, int, str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import field
 from pathlib import Path
 
 from mesosctl.frozen import frozen
@@ -15,7 +16,7 @@ from mesosctl.model import NOTHING, Cluster, learned
 from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, Problem, Severity
-from mesosctl.settings.reader import SettingsReader, UnplacedProblem
+from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
 from mesosctl.text import as_it_looks, invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
@@ -32,6 +33,8 @@ class Loaded:
     """Errors and warnings, in the file's order."""
     files: tuple[Path, ...] = ()
     """Files that it names: secrets, keys and certificates. They need not exist."""
+    lines: Mapping[KeyPath, int] = field(default_factory=dict, hash=False)
+    """The line of each key that it sets."""
 
     @property
     def errors(self) -> tuple[Problem, ...]:
@@ -85,7 +88,7 @@ def read_bytes(data: bytes, path: Path, *, require_secrets: bool = True, alone: 
             findings += [UnplacedProblem(Severity.WARNING, mark, message) for mark, message in places]
     problems = source.problems(findings)
     failed = any(problem.severity is Severity.ERROR for problem in problems)
-    return Loaded(None if failed else cluster, problems, tuple(reader.files))
+    return Loaded(None if failed else cluster, problems, tuple(reader.files), reader.lines())
 
 
 def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, str]) -> Cluster | None:

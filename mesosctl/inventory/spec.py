@@ -1,7 +1,7 @@
 """Every key of an inventory: its type, range, meaning and example. They are written only here (those of `proxy` in
 `spec_proxy`).
 
-Reading, the JSON Schema, `inventory.example.yaml` and what `mesosctl init` writes all follow from `INVENTORY`.
+Reading, the JSON Schema, the reference page and what `mesosctl init` writes all follow from `INVENTORY`.
 Defaults are those of the model's dataclasses.
 """
 
@@ -11,7 +11,7 @@ from collections.abc import Iterator
 
 from mesosctl import model
 from mesosctl.inventory import editions, host_settings, spec_lists
-from mesosctl.inventory.spec_proxy import PROXY
+from mesosctl.inventory.spec_proxy import NO_PROXY, PROXY
 from mesosctl.model import distribution
 from mesosctl.settings import flags
 from mesosctl.settings import formats as form
@@ -503,6 +503,7 @@ INVENTORY = Section(
         example="[ingress]",
     ),
     Key("proxy", PROXY, PROXY.doc, common=True),
+    Key("no_proxy", NO_PROXY, "The same as `proxy.no_proxy`, for a proxy that is one address.", default=None),
     Key("selinux", Choice({str(mode): mode for mode in model.SelinuxMode}), "SELinux mode.", common=True),
     Key(
         "firewall",
@@ -563,7 +564,7 @@ def elsewhere(word: str) -> str:
 
 def _paths(section: Section, prefix: str, word: str) -> Iterator[str]:
     for key in section.keys.values():
-        if key.name == word:
-            yield prefix + word
+        if word in (key.name, *key.synonyms):
+            yield prefix + key.name
         if isinstance(key.kind, Section):
             yield from _paths(key.kind, f"{prefix}{key.name}.", word)

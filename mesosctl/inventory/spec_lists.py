@@ -21,7 +21,7 @@ LISTS = {
 }
 ON_THE_MASTERS = (Role.ZOOKEEPER, Role.MARATHON)
 """The roles that the masters get if the inventory has no list for them."""
-ALSO_SECTIONS = (Role.MARATHON, Role.INGRESS, Role.MONITORING)
+ALSO_SECTIONS = (Role.ZOOKEEPER, Role.MARATHON, Role.INGRESS, Role.MONITORING)
 """The key that is named like one of these roles has its settings. If it holds a list, that is the list of hosts."""
 
 
@@ -62,6 +62,10 @@ KEYS = (
     _key(Role.INGRESS, "The hosts that serve apps at ports 80 and 443.", "[10.0.0.11, 10.0.0.12]"),
     _key(Role.MONITORING, "The hosts of Prometheus and Alertmanager.", "[10.0.0.13]"),
 )
+
+
+def are_used(reader: SettingsReader) -> bool:
+    return any(reader.given((key,)) or reader.broken((key,)) for key in LISTS.values())
 
 
 def with_canonical_keys(root: nodes.Node) -> nodes.Node:

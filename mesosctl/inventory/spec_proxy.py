@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from dataclasses import replace
 from typing import Any
 
 from mesosctl import model
@@ -11,6 +13,8 @@ from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.secrets import SECRET, literal
 from mesosctl.settings.section import Abbreviated, Key, Section
+
+_SEPARATE_LOGIN = "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"
 
 
 def _entry(word: str, value: nodes.Node) -> tuple[nodes.Scalar, nodes.Node]:
@@ -27,14 +31,22 @@ def _sorted_exceptions(node: nodes.Node) -> nodes.Mapping:
         if not isinstance(item, nodes.Scalar):
             lists["hosts"].items.append(item)
             continue
-        for word in nodes.words(item):
-            if "/" in word.text:
-                lists["cidrs"].items.append(word)
-            elif word.text.startswith((".", "*.")):
-                lists["domains"].items.append(word)
-            elif word.text not in own:
-                lists["hosts"].items.append(word)
+        for word in nodes.words(item, separators=",;|"):
+            key, text = _exception(word.text)
+            if text not in own:
+                lists[key].items.append(replace(word, text=text))
     return nodes.Mapping(node.mark, {key: _entry(key, value) for key, value in lists.items()})
+
+
+def _exception(text: str) -> tuple[str, str]:
+    """The key for one word of the variable, and its value there. To most tools, a name also covers those below it."""
+    if wildcard := re.fullmatch(r"((?:[0-9]+\.){1,3})\*(?:\.\*)*", text):
+        octets = wildcard[1].split(".")[:-1]
+        return "cidrs", f"{'.'.join([*octets, '0', '0', '0'][:4])}/{8 * len(octets)}"
+    if "/" in text:
+        return "cidrs", text
+    is_domain = "." in text and re.search("[A-Za-z]", text) and ":" not in text
+    return "domains" if is_domain else "hosts", text
 
 
 def _for_all_schemes(node: nodes.Node) -> nodes.Mapping | None:
@@ -88,7 +100,7 @@ def _proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> mod
             if value is not None and known is not None and known != value:
                 reader.complain((*path, name), f"a second, different proxy {key}", expected="one for all proxies")
             elif value is not None and key == "password" and known is None:
-                values[key] = literal(value, address.mark, (*path, name), reader)
+                values[key] = literal(value, address.mark, (*path, name), reader, _SEPARATE_LOGIN)
             elif value is not None and known is None:
                 values[key] = value
     if "password" in values and "username" not in values:
@@ -98,18 +110,31 @@ def _proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> mod
     return model.Proxy(**values)
 
 
+def _address(scheme: str, *, common: bool) -> Key:
+    """The key may also be spelled like the variable."""
+    variable = f"{scheme}_proxy"
+    return Key(
+        scheme,
+        form.PROXY_ADDRESS,
+        f"Proxy for {scheme}.",
+        example="http://proxy.example.com:8080/",
+        synonyms=(variable, variable.upper()),
+        common=common,
+    )
+
+
 PROXY = Abbreviated(
     model.Proxy,
     "The HTTP proxy.",
-    Key("http", form.PROXY_ADDRESS, "Proxy for http.", example="http://proxy.example.com:8080/", common=True),
-    Key("https", form.PROXY_ADDRESS, "Proxy for https.", example="http://proxy.example.com:8080/", common=True),
-    Key("ftp", form.PROXY_ADDRESS, "Proxy for ftp.", example="http://proxy.example.com:8080/"),
+    _address("http", common=True),
+    _address("https", common=True),
+    _address("ftp", common=False),
     Key("username", Text("a user name"), "User name at the proxy.", example="alice", common=True),
     Key("password", SECRET, "Password at the proxy.", example="env:PROXY_PASSWORD", common=True),
     Key(
         "ca", form.AUTHORITIES, "Authority of a proxy that intercepts TLS; the hosts trust it.", example="proxy-ca.pem"
     ),
-    Key("no_proxy", NO_PROXY, NO_PROXY.doc, common=True),
+    Key("no_proxy", NO_PROXY, NO_PROXY.doc, synonyms=("NO_PROXY",), common=True),
     Key("tools", PROXY_TOOLS, PROXY_TOOLS.doc),
     Key(
         "users", ListOf(form.USER, example="root"), "Users whose own files (~/.wgetrc, ~/.m2/settings.xml) are written."

@@ -53,6 +53,8 @@ class Origins:
     """The inventory has no name yet. The first command that changes the cluster writes `Cluster.name` into it."""
     edition: frozenset[str] = frozenset()
     """The keys, as paths with dots, whose values come from the edition of the defaults."""
+    missing_defaults: frozenset[str] = frozenset()
+    """For an inventory without an edition, the keys that the latest one would set."""
     left_out: tuple[LeftOut, ...] = ()
     learned: Learned = Learned()
 

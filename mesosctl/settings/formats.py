@@ -226,8 +226,9 @@ class ProxyAddressKind(ScalarKind):
         if not found:
             raise Wrong
         host = address(found[1])
-        if scheme is None:
-            raise Wrong("the proxy has no scheme", f"http://{server}/" if credentials is None and found[2] else "")
+        if scheme is None and not found[2]:
+            raise Wrong
+        scheme = scheme or "http"
         if scheme.lower() not in ("http", "https"):
             raise Wrong(f"a proxy of the scheme {scheme} is not supported")
         if not found[2] or not 1 <= int(found[2]) <= 65535:
@@ -236,7 +237,7 @@ class ProxyAddressKind(ScalarKind):
         return ProxyAddress(ProxyUrl(scheme.lower(), host, int(found[2])), username, password, nodes.Mark(1, 1))
 
     def schema(self) -> dict[str, Any]:
-        return {"type": "string", "pattern": r"^[Hh][Tt][Tt][Pp][Ss]?://.+:[0-9]+/?$"}
+        return {"type": "string", "pattern": r"^([Hh][Tt][Tt][Pp][Ss]?://)?.+:[0-9]+/?$"}
 
 
 def _credentials(text: str | None) -> tuple[str | None, str | None]:

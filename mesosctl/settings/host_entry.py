@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from mesosctl.settings import formats as form
@@ -10,34 +11,52 @@ from mesosctl.settings.kinds import ScalarKind, Text, Wrong
 
 SYNTAX = "[NAME=][USER@]ADDRESS[:PORT]"
 _ENTRY = (
-    r"(?:(?P<name>[^=]*)=)?(?:(?P<user>.+)@)?"
-    r"(?P<address>\[[^\]]+\]|[^:@]+|[0-9a-fA-F:]*:[0-9a-fA-F:]*:[^@]*?)(?::(?P<port>[0-9]{1,5}))?"
+    r"(?:(?P<name>[^=@]*)=)?(?P<scheme>zk://)?(?:(?P<user>.+)@)?"
+    r"(?P<address>\[[^\]]+\]|[^:@/=]+)"
+    r"(?::(?P<peer>[0-9]{4,5}):(?P<election>[0-9]{4,5})|:(?P<port>[0-9]{1,5}))?(?P<path>/[A-Za-z][\w./-]*)?"
 )
 
 
 class HostEntry(NamedTuple):
-    """The parts that are not given are None."""
+    """The parts that are not given are None or empty."""
 
     address: str
     name: str | None = None
     user: str | None = None
     port: int | None = None
+    scheme: str = ""
+    """`zk://HOST:2181,HOST:2181/mesos` is a list of two entries, one with the scheme and one with the path."""
+    zk_path: str = ""
+    peer_ports: tuple[int, ...] = ()
+    """Those of a line of zoo.cfg, `HOST:2888:3888`."""
 
     @property
     def has_ip_address(self) -> bool:
         return ":" in self.address or bool(re.fullmatch(r"[0-9.]+", self.address))
 
+    @property
+    def is_for_zookeeper(self) -> bool:
+        return bool(self.scheme or self.zk_path or self.peer_ports)
+
 
 def parse(text: str) -> HostEntry:
     """Raises Wrong."""
+    if line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
+        raise Wrong("a list has no ZooKeeper ids: the hosts record them", line[1])
+    if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):  # its last groups are no ports
+        text = re.sub(r"[^=@]+$", r"[\g<0>]", text)
     match = re.fullmatch(_ENTRY, text)
-    if not match or not 1 <= int(match["port"] or 22) <= 65535:
+    ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []
+    if not match or not all(1 <= port <= 65535 for port in ports):
         raise Wrong
     return HostEntry(
         address=_part(form.ADDRESS, match["address"]),
         name=_part(form.HOST_NAME, match["name"]) if match["name"] else None,
         user=_user(match["user"]) if match["user"] else None,
-        port=int(match["port"]) if match["port"] else None,
+        port=ports[0] if match["port"] else None,
+        scheme=match["scheme"] or "",
+        zk_path=match["path"] or "",
+        peer_ports=tuple(ports) if match["peer"] else (),
     )
 
 
@@ -45,15 +64,45 @@ def text(entry: HostEntry) -> str:
     """The opposite of `parse`."""
     name = f"{entry.name}=" if entry.name else ""
     user = f"{entry.user}@" if entry.user else ""
-    if not entry.port:
-        return f"{name}{user}{entry.address}"
-    address = f"[{entry.address}]" if ":" in entry.address else entry.address
-    return f"{name}{user}{address}:{entry.port}"
+    ports = "".join(f":{port}" for port in (entry.port, *entry.peer_ports) if port)
+    address = f"[{entry.address}]" if ports and ":" in entry.address else entry.address
+    return f"{name}{entry.scheme}{user}{address}{ports}{entry.zk_path}"
+
+
+def with_addresses(entries: Sequence[HostEntry]) -> list[HostEntry]:
+    """An entry may be just the name that another one gives a host. This puts the host's address in its place."""
+    addresses = {entry.name.lower(): entry.address for entry in entries if entry.name}
+    return [
+        entry if entry.name else entry._replace(address=addresses.get(entry.address.lower(), entry.address))
+        for entry in entries
+    ]
+
+
+def merged(first: HostEntry, second: HostEntry) -> HostEntry:
+    """One entry with the name, user and port that either of two entries for a host has. Raises Wrong."""
+    for part in ("name", "user", "port"):
+        known, given = getattr(first, part), getattr(second, part)
+        if known is None:
+            first = first._replace(**{part: given})
+        elif given not in (None, known):
+            raise Wrong(
+                f"{second.address} has the {part} {given} here, but {known} in an earlier entry",
+                expected=f"one {part} for each host; it is enough to give it once",
+            )
+    return first
+
+
+def _is_ipv6(text: str) -> bool:
+    try:
+        return text.count(":") > 1 and bool(form.ip_address(text))
+    except Wrong:
+        return False
 
 
 def _user(text: str) -> str:
     if ":" in text:
-        raise Wrong("a password does not belong in the address of a host", expected="ssh.password, or --ask-password")
+        expected = "ssh.password or --ask-password; for ZooKeeper's login, zookeeper.credentials"
+        raise Wrong("a password does not belong in the address of a host", expected=expected)
     return _part(form.LOGIN, text)
 
 
@@ -72,4 +121,4 @@ class HostEntryKind(ScalarKind):
         return parse(text)
 
     def schema(self) -> dict[str, Any]:
-        return {"type": "string", "pattern": r"^\S+$"}
+        return {"type": "string", "minLength": 1}

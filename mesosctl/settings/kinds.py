@@ -166,7 +166,7 @@ BOOLEAN = Boolean()
 
 
 class Choice(ScalarKind):
-    """One of several words; `synonyms` are accepted, but not listed."""
+    """One of several words; `synonyms` and capitals are accepted, but not listed."""
 
     def __init__(self, words: Mapping[str, Any], synonyms: Mapping[str, str] = MappingProxyType({})) -> None:
         self.words = words
@@ -175,7 +175,8 @@ class Choice(ScalarKind):
         self.expected = f"one of {self.note}"
 
     def parse(self, text: str) -> Any:
-        word = self.synonyms.get(text, text)
+        word = text if text in self.words or text in self.synonyms else text.lower()
+        word = self.synonyms.get(word, word)
         if word not in self.words:
             raise Wrong(f"`{text}` is not a known value", nearest(text, self.words))
         return self.words[word]

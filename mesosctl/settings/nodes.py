@@ -85,12 +85,12 @@ def compose(text: str, complain: Complain) -> Node | None:
     return builder.root if builder.wants_more else None
 
 
-def words(scalar: Scalar) -> Iterator[Scalar]:
-    """The parts of a text between commas and white space. Each has its own place if the text is on one line."""
+def words(scalar: Scalar, separators: str = ",") -> Iterator[Scalar]:
+    """The parts of a text between separators and white space. Each has its own place if the text is on one line."""
     start, end = scalar.mark, scalar.end
     quotes = 0 if scalar.plain else 1
     is_verbatim = start.line == end.line and end.column - start.column == len(scalar.text) + 2 * quotes
-    for word in re.finditer(r"[^,\s]+", scalar.text):
+    for word in re.finditer(rf"[^{separators}\s]+", scalar.text):
         if is_verbatim:
             start, end = (Mark(scalar.mark.line, scalar.mark.column + quotes + offset) for offset in word.span())
         yield Scalar(start, end, word[0], plain=False)

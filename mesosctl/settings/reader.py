@@ -54,7 +54,7 @@ class SettingsReader:
         self.files: dict[Path, None] = {}
         """Files that the inventory names: secrets, keys and certificates."""
         self._places: dict[KeyPath, Mark] = {(): Mark(1, 1)}
-        self._cleared: set[KeyPath] = set()
+        self._cleared: dict[KeyPath, Mark] = {}
         self._broken: set[KeyPath] = set()
         self._malformed: set[Mark] = set()
 
@@ -66,13 +66,17 @@ class SettingsReader:
         """Whether the inventory has a value at this path, valid or not."""
         return path in self._places
 
-    def clear(self, path: KeyPath) -> None:
+    def clear(self, path: KeyPath, mark: Mark) -> None:
         """Remember that the inventory sets a key to `null`."""
-        self._cleared.add(path)
+        self._cleared[path] = mark
 
     def mentions(self, path: KeyPath) -> bool:
         """Whether the inventory decides about a key, with a value or with `null`."""
         return self.given(path) or path in self._cleared
+
+    def lines(self) -> dict[KeyPath, int]:
+        """The line of each key that the inventory mentions."""
+        return {path: mark.line for path, mark in (self._places | self._cleared).items()}
 
     def broken(self, path: KeyPath) -> bool:
         return path in self._broken

@@ -116,12 +116,14 @@ def holds_secret(name: str, value: str) -> bool:
     return _SECRET_WORD.search(name) is not None and not re.fullmatch(r"/.*|file://.*|true|false|[0-9]*", value)
 
 
-def literal(value: str, mark: nodes.Mark, path: KeyPath, reader: SettingsReader) -> Any:
+def literal(
+    value: str, mark: nodes.Mark, path: KeyPath, reader: SettingsReader, expected: str = SecretKind.expected
+) -> Any:
     """A secret that is written in the inventory itself."""
     reader.hide(mark)
     if not _one_line(value):
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
-    reader.warning(mark, PLAIN_TEXT, expected=SecretKind.expected)
+    reader.warning(mark, PLAIN_TEXT, expected=expected)
     return Secret(LITERAL, value)
 
 

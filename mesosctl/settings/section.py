@@ -109,7 +109,7 @@ class Section(Kind):
 
     def _value(self, key: Key, node: nodes.Node, path: KeyPath, reader: SettingsReader, values: dict[str, Any]) -> None:
         if key.optional and isinstance(node, nodes.Scalar) and node.null:
-            reader.clear(path)
+            reader.clear(path, node.mark)
             return
         reader.place(path, node.mark)
         value = key.kind.read(node, path, reader)

@@ -64,7 +64,7 @@ def is_open(cluster: Cluster, host: str, port: int) -> bool:
 
 
 def test_check_lists_the_blocked_ports_of_an_unmanaged_firewall(cluster: Cluster, before: dict[str, str]) -> None:
-    cluster.edit(lambda document: document.pop("firewall"))
+    cluster.edit(lambda document: document.update(firewall="unmanaged"))
     messages = findings(cluster, ExitCode.FAILED)
     cluster.edit(lambda document: document.update(firewall="managed"))
     assert messages["h1", "node-ports"] == "no connection to h2:31000-32000"

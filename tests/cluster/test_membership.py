@@ -6,10 +6,13 @@ The tests run in this order on one cluster. Tasks move only off a host that leav
 from __future__ import annotations
 
 import pytest
+import yaml
 from kazoo.exceptions import NoAuthError
 
 from mesosctl.errors import ExitCode
+from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
+from mesosctl.model.state import ClusterState
 from tests.bench.budgets import assert_within_budgets
 from tests.cluster import intruder
 from tests.cluster.labs import initialized
@@ -124,6 +127,34 @@ def test_a_running_server_is_replaced(cluster, workload):
     assert cluster.sh("h3", f"ls -d {OURS} 2>/dev/null || :") == ""
 
 
+def ids(cluster, *names):
+    return [int(cluster.sh(name, "cat /var/lib/zookeeper/myid")) for name in names]
+
+
+def list_hosts(cluster, masters, agents):
+    """Write the inventory with lists instead of `hosts`, in this order."""
+    document = yaml.safe_load(cluster.inventory.read_text())
+    settings = {key: value for key, value in document.items() if key not in ("hosts", "masters", "agents", "marathons")}
+    lines = [
+        f"masters: [{', '.join(spare(cluster, name) for name in masters)}]  # and ZooKeeper",
+        f"agents: {', '.join(agents)}",
+        "marathons: h1",
+    ]
+    cluster.inventory.write_text(yaml.safe_dump(settings) + "\n".join(lines) + "\n")
+
+
+def test_lists_keep_the_ids_in_any_order(cluster, workload):
+    list_hosts(cluster, ["h4", "h1", "h2"], ["h1", "h2", "h4"])
+    with workload.unharmed():
+        assert sorted(cluster.changed("bootstrap", "--yes")) == [
+            f"{name} record of the cluster" for name in ("h1", "h2", "h4")
+        ]
+    list_hosts(cluster, ["h2", "h4", "h1"], ["h4", "h2", "h1"])
+    ClusterState(load_inventory(cluster.inventory).state_dir).learned.unlink()  # only the hosts know the ids
+    cluster.mesosctl("plan")
+    assert ids(cluster, "h1", "h2", "h4") == [1, 2, 4]
+
+
 def test_a_dead_server_is_replaced_and_stays_out_when_it_returns(cluster, workload):
     credential = intruder.credential_of(cluster, "h4")
     assert intruder.knows_agent(cluster, "h1", credential)
@@ -135,6 +166,9 @@ def test_a_dead_server_is_replaced_and_stays_out_when_it_returns(cluster, worklo
     assert "Next: mesosctl secure --rotate" in screen
     assert not any(intruder.knows_agent(cluster, master, credential) for master in ("h1", "h2", "h5"))
     assert servers(cluster) == {"h1", "h2", "h5"}
+    assert ids(cluster, "h1", "h2", "h5") == [1, 2, 5]
+    masters = ", ".join(spare(cluster, name) for name in ("h2", "h5", "h1"))
+    assert f"masters: [{masters}]  # and ZooKeeper\n" in cluster.inventory.read_text()
     cluster.mesosctl("plan")
 
 
@@ -150,10 +184,11 @@ def test_a_removed_server_keeps_nothing(cluster, workload):
 
 
 def test_two_servers_become_one(cluster, workload):
-    cluster.assign(h2="agent")
+    list_hosts(cluster, ["h1"], ["h1", spare(cluster, "h2")])
     with workload.unharmed():
         cluster.mesosctl("bootstrap", "--yes")
     assert servers(cluster) == {"h1"}
+    assert "retired_ids 2 3 4 5\n" in cluster.sh("h1", "cat /var/lib/mesosctl/cluster")
     cluster.sh("h2", "test ! -e /etc/zookeeper/conf/keystore.pem")
     cluster.mesosctl("plan")
 

@@ -90,7 +90,7 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
         cluster.sh("h2", "dpkg --purge unbound")
 
         cluster.inventory.unlink()
-        initialize(cluster, roles).edit(lambda document: document.pop("names", None))
+        initialize(cluster, roles).edit(lambda document: document.update(names={"enabled": False}))
         cluster.mesosctl("bootstrap", "--yes")
         cluster.mesosctl("start-cluster")
         apply(cluster, WEB)
@@ -149,7 +149,7 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
         eventually(lambda: "127.0.0.53" in cluster.sh("h2", "cat /etc/resolv.conf"))
         eventually(lambda: tasks.work("intranet"))
 
-        cluster.edit(lambda document: document.pop("names"))
+        cluster.edit(lambda document: document.update(names={"enabled": False}))
         cluster.mesosctl("bootstrap", "--yes")
         assert (tasks.resolve("intranet"), tasks.resolve("leader.mesos")) == ({"192.0.2.7"}, {""})
         traces = "{ ip link; ip netns; iptables -S; ls /run /etc/systemd/system; ps ax; } | grep mesos-name[s] || true"

@@ -95,9 +95,10 @@ def test_an_agent_that_gives_no_report_is_not_taken_for_an_empty_one(tmp_path: P
     ("change", "flag", "severities", "warnings"),
     [
         (("", ""), "7days", ["ok"], 0),
-        (("volume_retention: 7days", ""), None, ["warning"], 0),
-        (("7days", "0secs"), "0secs", ["ok"], 0),
-        (("name: c", "name: c\ndistribution: preinstalled"), None, [], 1),
+        (("defaults: 1", ""), None, ["warning"], 0),
+        (("name: c", "name: c\nvolume_retention: 0secs"), "0secs", ["ok"], 0),
+        (("name: c", "name: c\ndistribution: preinstalled"), None, [], 0),
+        (("name: c", "name: c\ndistribution: preinstalled\nvolume_retention: 7days"), None, [], 1),
     ],
 )
 def test_init_turns_the_trash_on_and_check_suggests_it_to_others(

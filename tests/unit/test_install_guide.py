@@ -7,6 +7,8 @@ import pytest
 import yaml
 
 from mesosctl.cli import COMMANDS
+from mesosctl.inventory.spec_lists import LISTS
+from tests.unit.inventory_reference import every_key
 
 ROOT = Path(__file__).parents[2]
 TABLE = (ROOT / "docs" / "install-guide.md").read_text().partition("\n## ")[0]
@@ -19,7 +21,7 @@ def test_a_chapter_names_what_exists(row):
     assert keys
     assert commands
     for key in keys:
-        section = yaml.safe_load((ROOT / "inventory.example.yaml").read_text())
+        section = yaml.safe_load(every_key()) | dict.fromkeys(LISTS.values())
         for part in key.split("."):
             assert part in section, key
             section = section[part]

@@ -11,6 +11,7 @@ from pathlib import Path
 import click
 import pytest
 import yaml
+from click.testing import CliRunner
 
 from mesosctl.cli import COMMANDS
 from mesosctl.cli import inventory as commands
@@ -48,7 +49,7 @@ def test_help_lines_are_those_of_the_commands() -> None:
 def test_init_then_validate() -> None:
     done = mesosctl("init", "--name", "demo", "a=ops@192.0.2.1:2222", "b.example.com", "[2001:db8::1]")
     assert (done.returncode, done.stderr) == (0, "")
-    assert done.stdout == "inventory.yaml written; next: mesosctl validate inventory.yaml\n"
+    assert done.stdout == "inventory.yaml written; next: mesosctl bootstrap inventory.yaml\n"
     done = mesosctl("validate")
     assert (done.returncode, done.stdout) == (0, "inventory.yaml: valid, cluster demo with 3 hosts\n")
     assert done.stderr == ""
@@ -60,7 +61,26 @@ def test_init_then_validate() -> None:
 @pytest.mark.parametrize("options", [(), ("--open",)])
 def test_a_new_cluster_is_secure_unless_it_is_to_be_open(options: tuple[str, ...]) -> None:
     text = mesosctl("init", "h1", "-o", "-", *options).stdout
-    assert ("\nsecure: true\n" in text) is not bool(options)
+    document = yaml.safe_load(text)
+    assert (document["defaults"], document["secure"]) == (1, not options)
+
+
+@pytest.mark.parametrize(
+    ("arguments", "expected"),
+    [
+        ("--masters m=192.0.2.1 --slaves a,b --monitoring m", {"m": "ZMTO", "a": "A", "b": "A"}),
+        ("a --masters m --zookeepers z --marathons a --agents ops@z", {"a": "T", "m": "M", "z": "ZA"}),
+        ("m a b c --ingress c --agents m", {"m": "ZMTA", "a": "ZMT", "b": "ZMT", "c": "I"}),
+        ("a --masters m --domain example.com", {"a": "AI", "m": "ZMTI"}),
+        ("--masters m", {"m": "ZMTA"}),
+    ],
+)
+def test_init_can_be_told_roles(arguments: str, expected: dict[str, str]) -> None:
+    letters = {"zookeeper": "Z", "master": "M", "marathon": "T", "agent": "A", "ingress": "I", "monitoring": "O"}
+    assert CliRunner().invoke(commands.init, arguments.split()).exit_code == 0
+    document = yaml.safe_load(Path("inventory.yaml").read_text())
+    assert {name: "".join(map(letters.get, host["roles"])) for name, host in document["hosts"].items()} == expected
+    assert "optional_roles" not in document, "a role that was asked for is never left out"
 
 
 def test_init_writes_the_key_and_the_domains() -> None:
@@ -107,6 +127,8 @@ def test_init_to_another_place() -> None:
         (["--name", "a/b", "h1"], "is not a name"),
         (["--domain", "https://shop.example", "h1"], "is not a host name"),
         (["--domain", "shop.example", "--open", "h1"], "--domain needs the certificate authority"),
+        (["--masters", "a=h1", "--agents", "b=h1"], "has the name b here, but a"),
+        (["--from", "--masters", "h1"], "--from reads the roles"),
         (["--key", "missing", "h1"], "does not exist"),
         ([], "Missing argument"),
     ],
@@ -149,7 +171,24 @@ def test_validate_as_json() -> None:
     assert (problem["severity"], problem["line"], problem["column"]) == ("error", 4, 1)
     Path("i.yaml").write_text(GOOD)
     result = json.loads(mesosctl("validate", "i.yaml", "--output", "json").stdout)
-    assert result == {"inventory": "i.yaml", "valid": True, "cluster": "demo", "hosts": ["n1"], "problems": []}
+    valid = {"inventory": "i.yaml", "valid": True, "cluster": "demo", "hosts": ["n1"], "problems": [], "notes": []}
+    assert result == valid
+
+
+def test_validate_shows_where_each_setting_comes_from() -> None:
+    Path("i.yaml").write_text("masters: m\nselinux: disabled\ndistribution: clusterd\n")
+    done = mesosctl("validate", "--effective", "i.yaml")
+    lines = {" ".join(line.split()) for line in done.stdout.splitlines()}
+    assert lines >= {
+        "selinux: disabled # line 2",
+        "secure: true # edition",
+        "names.enabled: false # left out: only the bundled runtime supports that",
+        "mesos.prefix: /usr # derived",
+        "zookeeper.heap: 512 # built-in",
+    }
+    assert done.stderr.startswith("note: left out, because only the bundled runtime supports that: hardening.")
+    settings = json.loads(mesosctl("validate", "--effective", "i.yaml", "-o", "json").stdout)["settings"]
+    assert {"key": "selinux", "value": "disabled", "origin": "inventory", "line": 2, "note": ""} in settings
 
 
 def test_validate_without_secrets() -> None:

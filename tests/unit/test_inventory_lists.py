@@ -11,7 +11,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
-from mesosctl.model import Role
+from mesosctl.model import NoProxy, ProxyUrl, Role
 
 FILE = Path("inventory.yaml")
 FOUR_LINES = """\
@@ -164,3 +164,49 @@ def test_host_settings_follow_a_host_that_is_removed_or_replaced(hosts):
     assert edited(hosts + SETTINGS, "a1", "a2=10.0.0.22").endswith(replaced)
     agents = cluster_of(edited(hosts + SETTINGS, "a1", "a2=10.0.0.22", keep=True)).with_role(Role.AGENT)
     assert [(agent.zone, agent.work_dir) for agent in agents] == [("z1", "/srv/mesos")] * 2
+
+
+def test_the_guides_values_can_be_pasted():
+    cluster = cluster_of(
+        "masters: 10.0.0.1:5050\nzookeepers: zk://10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181/mesos\nslaves: 10.0.0.4\n"
+        'proxy:\n  HTTP_PROXY: "http://proxy.example.com:8080"\n  https_proxy: proxy.example.com:8443\n'
+        "no_proxy: localhost,10.0.0.0/8,127.0.0.1, 192.168.*|.corp.example;git\n"
+        "selinux: Disabled\nmesos:\n  slave:\n    containerizers: mesos,docker\n"
+    )
+    assert [(host.name, host.ssh.port) for host in cluster.hosts] == [(f"10.0.0.{last}", 22) for last in (1, 2, 3, 4)]
+    assert (str(cluster.proxy.http), str(cluster.proxy.https)) == tuple(
+        f"http://proxy.example.com:{port}/" for port in (8080, 8443)
+    )
+    assert cluster.proxy.no_proxy == NoProxy(
+        hosts=("localhost", "127.0.0.1", "git"), domains=("corp.example",), cidrs=("10.0.0.0/8", "192.168.0.0/16")
+    )
+    assert (cluster.selinux, cluster.mesos.agent.containerizers) == ("disabled", ("mesos", "docker"))
+
+
+def test_lines_of_zoo_cfg_set_the_ensembles_ports_and_survive_an_edit():
+    text = "masters: m\nzookeepers: [a:2333:3222, b:2333:3222, c:2333:3222]\n"
+    assert (cluster_of(text).zookeeper.peer_port, cluster_of(text).zookeeper.election_port) == (2333, 3222)
+    assert edited(text, "a", "x") == text.replace("a:", "x:")
+
+
+def test_the_first_edition_applies_to_lists_although_a_later_one_exists(monkeypatch):
+    monkeypatch.setattr("mesosctl.inventory.editions.LATEST", 2)
+    assert cluster_of("masters: m\n").defaults == 1
+
+
+@pytest.mark.parametrize(
+    ("before", "after"),
+    [
+        ("", "proxy: http://new:3128/\n"),
+        ("proxy: http://old:8080/  # ours\n", "proxy: http://new:3128/  # ours\n"),
+        ("proxy: 'bob:p%40ss@old:8080'\n", "proxy: http://bob:p%40ss@new:3128/\n"),
+        (
+            "proxy:\n  http_proxy: old:1  # a\n  https: old:2\n  no_proxy: git\n",
+            "proxy:\n  http_proxy: http://new:3128/  # a\n  https: http://new:3128/\n  no_proxy: git\n",
+        ),
+        ("proxy:\n  no_proxy: git\n", "proxy:\n  http: http://new:3128/\n  https: http://new:3128/\n  no_proxy: git\n"),
+    ],
+)
+def test_another_proxy_keeps_the_form_and_the_other_settings(before, after):
+    FILE.write_text(f"masters: m\n{before}")
+    assert edit.with_proxy(FILE, ProxyUrl("http", "new", 3128)).decode() == f"masters: m\n{after}"

@@ -12,14 +12,14 @@ import yaml
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from mesosctl.inventory.example import example
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Role
 from mesosctl.settings.problem import Severity
+from tests.unit.inventory_reference import every_key
 
 MANY = settings(max_examples=400, deadline=None, suppress_health_check=list(HealthCheck))
 SECRET = "hunter2SESAME"
-EXAMPLE = re.sub(r"^ *#.*\n", "", example(), flags=re.M)
+EXAMPLE = every_key()
 LINES = EXAMPLE.splitlines()
 TREE: dict[str, Any] = yaml.safe_load(EXAMPLE)
 TREE["ssh"]["password"] = TREE["ssh"]["sudo_password"] = SECRET

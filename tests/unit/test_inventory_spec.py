@@ -13,8 +13,7 @@ import pytest
 import yaml
 
 from mesosctl import model
-from mesosctl.inventory import host_settings, spec
-from mesosctl.inventory.example import example
+from mesosctl.inventory import example, host_settings, spec
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.schema import json_schema
@@ -24,8 +23,10 @@ from mesosctl.settings import nodes
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.settings.section import REQUIRED, Overrides, Section, Variants
 from tests.unit.expected_files import assert_same
+from tests.unit.inventory_reference import every_key, reference
 
-EXAMPLE = Path(__file__).parents[2] / "inventory.example.yaml"
+ROOT = Path(__file__).parents[2]
+EXAMPLE = ROOT / "inventory.example.yaml"
 
 NOT_DECLARED = {
     "Cluster": {
@@ -59,7 +60,7 @@ OTHER_DEFAULTS = {
 OUTSIDE_THE_MODEL = {
     ("Cluster", "ssh"),
     ("Mail", "from"),
-    *(("Cluster", key) for key in ("host_settings", *OWN, *LISTS.values())),
+    *(("Cluster", key) for key in ("host_settings", *OWN, "no_proxy", *LISTS.values())),
 }
 """Keys that are merged into the hosts, a keyword of Python, and sections of components."""
 
@@ -78,8 +79,8 @@ ALL = {section.model.__name__: section for section in sections(spec.INVENTORY) i
 """An entry of `host_settings` has a part of the keys of a host."""
 
 
-def test_the_example_file_is_the_generated_one() -> None:
-    assert_same(example(), EXAMPLE)
+def test_the_example_file_is_what_the_command_prints() -> None:
+    assert_same(example.EXAMPLE, EXAMPLE)
 
 
 def test_every_section_of_the_model_has_a_spec() -> None:
@@ -119,37 +120,47 @@ def test_every_key_is_explained_in_one_sentence() -> None:
             assert len(key.doc) < 125, key.name
 
 
-def test_every_key_is_in_the_example() -> None:
-    def names(section: Section, text: Any) -> None:
-        assert isinstance(text, dict)
-        for key in section.keys.values():
-            assert key.name in text or key.name in LISTS.values()
-            if isinstance(key.kind, Section) and text[key.name] is not None:
-                names(key.kind, text[key.name])
-
-    text = yaml.safe_load(example())
-    names(spec.INVENTORY, text)
-    names(spec.HOST, text["hosts"]["node1"])
-    for name in ("tarball", "credentials"):  # optional sections are shown as comments
-        section = spec.ZOOKEEPER.keys[name].kind
-        assert isinstance(section, Section)
-        for key in section.keys:
-            assert re.search(rf"^  #   {key}: \S", example(), re.M)
+def test_the_reference_is_the_generated_one() -> None:
+    assert_same(reference(), ROOT / "docs" / "reference" / "inventory.md")
 
 
-def test_the_example_is_valid_without_a_warning_and_is_what_the_defaults_are() -> None:
-    full = read_bytes(example().encode(), EXAMPLE)
+def test_the_reference_explains_every_key() -> None:
+    text = reference()
+    assert [key.name for section in ALL.values() for key in section.keys.values() if key.doc not in text] == []
+
+
+def test_every_key_can_be_given_its_default() -> None:
+    full = read_bytes(every_key().encode(), EXAMPLE)
     assert full.problems == ()
-    hosts = yaml.safe_load(example())["hosts"]
-    short = read_bytes(yaml.safe_dump({"name": "demo", "hosts": hosts}).encode(), EXAMPLE)
+    short = read_bytes(
+        yaml.safe_dump({"name": "demo", "hosts": yaml.safe_load(every_key())["hosts"]}).encode(), EXAMPLE
+    )
     assert full.cluster is not None
-    assert full.cluster == short.cluster
+    assert short.cluster is not None
+    assert dataclasses.replace(full.cluster, origins=short.cluster.origins) == short.cluster
 
 
-def test_the_schema_is_valid_and_takes_the_example() -> None:
-    schema = json_schema()
-    jsonschema.Draft202012Validator.check_schema(schema)
-    jsonschema.validate(yaml.safe_load(example()), schema)
+@pytest.mark.parametrize("has_comments", [True, False])
+def test_the_example_is_short_secured_and_valid(has_comments: bool) -> None:
+    assert len(example.EXAMPLE.splitlines()) <= 60
+    text = example.EXAMPLE
+    if not has_comments:
+        text = re.sub(r"^( *)# (?= *[a-z_0-9.]+:( |$))(?!key)", r"\1", text, flags=re.M)
+    loaded = read_bytes(text.encode(), EXAMPLE, require_secrets=False)
+    assert loaded.problems == ()
+    assert loaded.cluster is not None
+    assert (loaded.cluster.secure, loaded.cluster.proxy.configured) == (True, not has_comments)
+    jsonschema.validate(yaml.safe_load(text), json_schema())
+
+
+def test_the_schema_takes_either_form_but_not_both() -> None:
+    jsonschema.Draft202012Validator.check_schema(json_schema())
+    validator = jsonschema.Draft202012Validator(json_schema())
+    document = yaml.safe_load(every_key())
+    validator.validate(document)
+    assert validator.is_valid({"slaves": ["a"], "masters": "m"})
+    assert not validator.is_valid({**document, "masters": ["m"]})
+    assert not validator.is_valid({"name": "demo"})
 
 
 def test_the_schema_describes_every_key_and_no_other() -> None:

@@ -1,4 +1,4 @@
-"""The settings for production that `init` writes, and that other inventories do not get."""
+"""The edition of the defaults: who gets it, what overrides it, and what is left out."""
 
 from __future__ import annotations
 
@@ -7,9 +7,12 @@ from pathlib import Path
 import pytest
 
 from mesosctl.inspection.check import CheckResult, findings
+from mesosctl.inventory.editions import EDITIONS, Default
+from mesosctl.inventory.effective import EffectiveSetting, effective_settings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Cluster
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.model import Cluster, Role
 from mesosctl.runtime.agent.containerizer.isolation import isolators
 from mesosctl.runtime.docker.create import ContainerPlace, create_request
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -39,6 +42,12 @@ def warnings_of(text: str) -> list[str]:
     return [each.message for each in read_bytes(text.encode(), Path("inventory.yaml"), require_secrets=False).warnings]
 
 
+def effective(text: str) -> dict[str, EffectiveSetting]:
+    loaded = read_bytes(text.encode(), Path("inventory.yaml"))
+    assert loaded.cluster is not None, loaded.errors
+    return {setting.key: setting for setting in effective_settings(loaded.cluster, loaded.lines)}
+
+
 def suggestion(text: str) -> CheckResult:
     (result,) = (each for each in findings(cluster_of(text), {}, {}) if each.check == "defaults")
     return result
@@ -52,32 +61,76 @@ def test_init_sets_the_flags_of_agents_and_marathon() -> None:
     assert suggestion(INITIAL).severity == "ok"
 
 
-def test_an_existing_inventory_keeps_its_flags_and_check_suggests_each_setting() -> None:
+def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() -> None:
     cluster = cluster_of(PLAIN)
     assert not AGENT.keys() & agent_flags(cluster, cluster.hosts[0]).keys()
     assert not MARATHON.keys() & marathon_flags(cluster, cluster.hosts[0]).keys()
-    result = suggestion(PLAIN)
+    result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
     assert result.severity == "warning"
-    assert all(key in result.fix for key in ("enforce_mem", "log_size", "image_retention", "mesos_role", "features"))
+    assert result.fix.startswith("run mesosctl secure, then add `defaults: 1`")
+    assert "tasks.enforce_mem" in result.message
+    assert "tasks.log_size" not in result.message
 
 
-def test_check_respects_a_decision_against_a_setting() -> None:
-    tasks = "tasks: {enforce_mem: false, log_size: 0B, image_retention: 0secs}\n"
-    marathon = "marathon: {flags: {mesos_role: '*', enable_features: vips}}\n"
-    assert suggestion(PLAIN + tasks + marathon).severity == "ok"
+@pytest.mark.parametrize("default", EDITIONS[1], ids=lambda default: default.key)
+def test_a_default_is_what_writing_its_key_gives(default: Default) -> None:
+    written = flow(default.value)
+    for key in reversed(default.path[1:]):
+        written = f"{{{key}: {written}}}"
+    implicit = effective(f"{PLAIN}defaults: 1\n")[default.key]
+    explicit = effective(f"{PLAIN}defaults: 1\n{default.path[0]}: {written}\n")[default.key]
+    assert (implicit.origin, explicit.origin, explicit.line) == ("edition", "inventory", 4)
+    assert implicit.value == explicit.value
+
+
+def test_explicit_keys_override_the_edition_one_by_one() -> None:
+    explicit = "secure: false\nhardening: {task_user: null}\nmarathon: {flags: {mesos_role: '*'}}\n"
+    settings = effective(f"{PLAIN}defaults: 1\n{explicit}")
+    assert [settings[key].value for key in ("secure", "hardening.task_user")] == [False, None]
+    assert settings["hardening.group_users"].origin == "left-out"
+    assert settings["marathon.flags.mesos_role"].value == "*"
+    assert settings["marathon.flags.mesos_authentication_principal"].value == "marathon"
 
 
 @pytest.mark.parametrize("distribution", ["clusterd", "preinstalled", "{packages: [mesos]}"])
-def test_other_distributions_get_a_warning_and_none_of_the_agents_flags(distribution: str) -> None:
-    text = INITIAL.replace("# distribution: bundled", f"distribution: {distribution}").replace(", ingress]", "]")
+def test_other_distributions_leave_out_what_they_lack_but_stay_secured(distribution: str) -> None:
+    text = initial("c", targets(["10.0.0.1"]), secure=True) + f"distribution: {distribution}\n"
     cluster = cluster_of(text)
+    assert warnings_of(text) == []
     assert not AGENT.keys() & agent_flags(cluster, cluster.hosts[0]).keys()
-    assert "`tasks` has no effect: only the bundled agent has these settings" in warnings_of(text)
+    assert not cluster.with_role(Role.INGRESS)
+    assert cluster.mesos.tls
+    assert cluster.mesos.authentication
+    assert all(word in suggestion(text).message for word in ("left out", "names.enabled", "the role ingress"))
 
 
-def test_a_second_principal_for_marathon_is_reported() -> None:
+def test_explicit_settings_that_a_distribution_lacks_are_reported() -> None:
+    text = "masters: m\nagents: a\ningress: [m]\ntasks: {log_size: 1MB}\ndistribution: clusterd\n"
+    assert [problem.message for problem in read_bytes(text.encode(), Path("inventory.yaml")).problems] == [
+        "the ingress needs the bundled runtime",
+        "`tasks` has no effect: only the bundled agent has these settings",
+    ]
+
+
+def test_the_edition_does_not_set_a_second_principal_for_marathon() -> None:
     text = INITIAL + "mesos: {authentication: {credentials: {apps: env:A, ops: env:B}, marathon: apps}}\n"
-    assert "Marathon would log in as `marathon` with the secret of `apps`" in warnings_of(text)
+    assert warnings_of(text) == []
+    flag = "marathon: {flags: {mesos_authentication_principal: marathon}}\n"
+    assert warnings_of(text + flag) == ["Marathon would log in as `marathon` with the secret of `apps`"]
+
+
+def test_the_effective_settings_show_no_secret(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("SECRET", "sesame")
+    text = (
+        "masters: m\nproxy: http://bob:sesame@proxy:8080\nssh: {password: sesame}\n"
+        "docker: {logins: {docker.io: {username: bob, password: env:SECRET}}}\n"
+        "marathon: {flags: {mesos_authentication_secret: env:SECRET, reporter_graphite: env:SECRET}}\n"
+    )
+    loaded = read_bytes(text.encode(), Path("inventory.yaml"))
+    shown = str(effective_settings(loaded.cluster, loaded.lines))
+    assert "env:SECRET" in shown
+    for secret in ("sesame", loaded.cluster.vault.keystore, *loaded.cluster.vault.passwords.values()):
+        assert secret not in shown
 
 
 def test_an_agent_without_the_memory_controller_starts_with_a_warning(

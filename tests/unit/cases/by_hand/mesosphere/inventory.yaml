@@ -1,14 +1,14 @@
 # The inventory of a cluster that was set up by hand, read from its hosts by `mesosctl init --from`.
 # What is not here has its default; `mesosctl schema` has all keys. See what mesosctl would change with `mesosctl plan`.
 
-# Name of the cluster.
+# Name of the cluster. Default: a unique one, which the first `bootstrap` writes into the file.
 name: production
 
 # How to reach the hosts and become root on them. A host's own `ssh` wins, key by key.
 ssh:
   user: root
 
-# The hosts by name.
+# The hosts by name, each with its roles.
 hosts:
   m1:
     address: 192.0.2.11

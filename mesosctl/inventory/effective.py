@@ -1,0 +1,138 @@
+"""Every setting of a cluster with its value, and where that value comes from."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from typing import Any
+
+from mesosctl.frozen import frozen
+from mesosctl.inventory import host_settings
+from mesosctl.inventory.spec import INVENTORY, OWN, SSH
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.mask import Mask
+from mesosctl.model import Cluster, Host, ProxyUrl, Secret
+from mesosctl.settings.reader import KeyPath
+from mesosctl.settings.secrets import LITERAL, holds_secret
+from mesosctl.settings.section import Section
+
+_HIDDEN = "***"
+_JSON_FLAGS = ("docker_config", "executor_environment_variables")
+"""They may have secrets anywhere inside."""
+
+
+class Origin(StrEnum):
+    INVENTORY = "inventory"
+    EDITION = "edition"
+    LEFT_OUT = "left-out"
+    """The edition has another value, which the cluster cannot have."""
+    DERIVED = "derived"
+    """It follows from other settings, such as `secure`, or from the hosts."""
+    BUILT_IN = "built-in"
+
+
+@frozen(kw_only=True)
+class EffectiveSetting:
+    key: str
+    value: Any
+    """As JSON. A secret is its reference."""
+    origin: Origin
+    line: int | None = None
+    """In the inventory."""
+    note: str = ""
+
+    @property
+    def text(self) -> str:
+        return flow(self.value)
+
+    @property
+    def described_origin(self) -> str:
+        origin = f"line {self.line}" if self.line else self.origin.replace("left-out", "left out")
+        return f"{origin}: {self.note}" if self.note else origin
+
+    def as_dict(self) -> dict[str, Any]:
+        return {**dataclasses.asdict(self), "origin": str(self.origin)}
+
+
+def effective_settings(cluster: Cluster, lines: Mapping[KeyPath, int]) -> list[EffectiveSetting]:
+    """Those of the cluster in the order of the reference, then those of each host. `lines` are `Loaded.lines`."""
+    listing = _Listing(cluster, lines)
+    own = {role: cluster.settings(section.model) for role, section in OWN.items()}  # type: ignore[arg-type]
+    settings: list[EffectiveSetting] = []
+    for name, key in INVENTORY.keys.items():
+        if name in own:
+            settings += listing.of_value((name,), own[name], key.default, key.kind)  # type: ignore[index]
+        elif name != "hosts" and hasattr(cluster, name):
+            settings += listing.of_value((name,), getattr(cluster, name), key.default, key.kind)
+    for host in cluster.hosts:
+        settings += listing.of_host(host)
+    return settings
+
+
+class _Listing:
+    def __init__(self, cluster: Cluster, lines: Mapping[KeyPath, int]) -> None:
+        self._cluster = cluster
+        self._lines = lines
+        self._mask = Mask(cluster)
+
+    def of_value(self, path: KeyPath, value: Any, default: Any, kind: object = None) -> Iterator[EffectiveSetting]:
+        """A section, and a mapping such as `flags`, is listed key by key."""
+        if isinstance(kind, Section) and value is not None:
+            for name, key in kind.keys.items():
+                if hasattr(value, name):
+                    yield from self.of_value((*path, name), getattr(value, name), key.default, key.kind)
+        elif isinstance(value, Mapping) and value:
+            for name, item in value.items():
+                yield from self.of_value((*path, name), item, None)
+        else:
+            yield self._setting(path, value, is_built_in=value == default, line=self._lines.get(path))
+
+    def of_host(self, host: Host) -> Iterator[EffectiveSetting]:
+        """Only what is the host's own, and how it is reached."""
+        path = ("hosts", host.name)
+        line = self._lines.get(path)
+        yield self._setting((*path, "address"), host.address, line=self._lines.get((*path, "address"), line))
+        yield self._setting((*path, "roles"), sorted(host.roles), line=self._lines.get((*path, "roles"), line))
+        if host.zookeeper_id:
+            of_id = (*path, "zookeeper_id")
+            yield self._setting(of_id, host.zookeeper_id, line=self._lines.get(of_id))
+        for name, key in SSH.keys.items():
+            value, place = getattr(host.ssh, name), (*path, "ssh", name)
+            if (line := self._lines.get(place) or self._lines.get(("ssh", name))) or name in ("user", "port"):
+                yield self._setting(place, value, is_built_in=value == key.default, line=line)
+        for (name, *inner), origin in host.origins.items():
+            value = getattr(host, name)[inner[0]] if inner else getattr(host, name)
+            setting = self._setting((*path, name, *inner), value, line=self._lines.get(origin))
+            is_shared = origin[0] == host_settings.KEY
+            yield dataclasses.replace(setting, note=".".join(origin[:2])) if is_shared else setting
+
+    def _setting(self, path: KeyPath, value: Any, *, line: int | None, is_built_in: bool = False) -> EffectiveSetting:
+        key, origins = ".".join(path), self._cluster.origins
+        is_flag = path[-2:-1] in (("flags",), ("settings",))
+        is_secret = is_flag and (path[-1] in _JSON_FLAGS or holds_secret(path[-1], str(value)))
+        shown = _HIDDEN if is_secret else self._plain(value)
+        left_out = [default for default in origins.left_out if default.key == key]
+        if line:
+            return EffectiveSetting(key=key, value=shown, origin=Origin.INVENTORY, line=line)
+        if key in origins.edition:
+            hosts = [host for default in left_out for host in default.hosts]
+            note = f"left out on {', '.join(hosts)}" if hosts else ""
+            return EffectiveSetting(key=key, value=shown, origin=Origin.EDITION, note=note)
+        if left_out:
+            return EffectiveSetting(key=key, value=shown, origin=Origin.LEFT_OUT, note=left_out[0].reason)
+        return EffectiveSetting(key=key, value=shown, origin=Origin.BUILT_IN if is_built_in else Origin.DERIVED)
+
+    def _plain(self, value: Any) -> Any:
+        if value is None or isinstance(value, bool | int | float):
+            return value
+        if isinstance(value, Secret):
+            return _HIDDEN if value.reference == LITERAL else value.reference
+        if isinstance(value, Mapping):
+            return {name: self._plain(item) for name, item in value.items()}
+        if isinstance(value, tuple | list):
+            return [self._plain(item) for item in value]
+        if dataclasses.is_dataclass(value) and not isinstance(value, ProxyUrl):
+            return {field.name: self._plain(getattr(value, field.name)) for field in dataclasses.fields(value)}
+        text = str(value)
+        return f"({len(text.splitlines())} lines)" if "\n" in text else self._mask(text)

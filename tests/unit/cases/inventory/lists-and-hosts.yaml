@@ -1,0 +1,4 @@
+name: demo
+hosts:
+  m: {roles: [master]}
+agents: [a]

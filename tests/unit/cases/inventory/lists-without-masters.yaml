@@ -1,0 +1,4 @@
+name: demo
+master: [m]
+slaves: [a]
+defaults: 2

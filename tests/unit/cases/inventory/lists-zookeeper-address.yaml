@@ -1,0 +1,3 @@
+name: demo
+masters: m
+zookeepers: zk://z1:2182/other

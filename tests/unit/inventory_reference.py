@@ -1,0 +1,113 @@
+"""What the spec of the inventory generates: the reference page, and a document that has every key."""
+
+from collections.abc import Iterator
+
+from mesosctl.inventory.editions import EDITIONS
+from mesosctl.inventory.spec import HOST, INVENTORY
+from mesosctl.inventory.spec_lists import LISTS
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.settings.kinds import ListOf, MapOf
+from mesosctl.settings.section import Overrides, Section, Variants
+
+HEADER = """\
+# Keys of the inventory
+
+This page is generated from `mesosctl/inventory/spec.py`.
+[The inventory](../inventory.md) explains the two forms. A value marked "edition" replaces the default in an inventory
+that has that [edition](../defaults.md).
+"""
+HOSTS = {
+    "node1": {"address": "192.0.2.11", "roles": ("zookeeper", "master", "marathon"), "zookeeper_id": 1},
+    "node2": {"address": "192.0.2.12", "roles": ("zookeeper", "master", "marathon"), "zookeeper_id": 2},
+    "node3": {"address": "192.0.2.13", "roles": ("zookeeper", "master", "marathon"), "zookeeper_id": 3},
+    "node4": {"address": "192.0.2.14", "roles": ("agent",)},
+    "node5": {"address": "192.0.2.15", "roles": ("agent",)},
+}
+
+
+def reference() -> str:
+    """A table for the single values of the top level, and one for each section."""
+    values = [key for key in INVENTORY.keys.values() if not sections_of(key)]
+    parts = [HEADER, table("Top level", "", [row(key.name, key) for key in values])]
+    described = {}
+    for key in INVENTORY.keys.values():
+        if key not in values and key.name != "no_proxy":
+            note = f" Written as {key.kind.note}." if isinstance(key.kind, Variants) else ""
+            short = f" It can also be {key.kind.note}." if isinstance(key.kind, Section) and key.kind.note else ""
+            parts.append(table(f"`{key.name}`", key.doc + note + short, list(rows_below(key.name, key, described))))
+    return "\n".join(parts)
+
+
+def sections_of(key):
+    """The sections inside a key, each with what its keys' paths begin with."""
+    kind, infix = key.kind, "."
+    if isinstance(kind, MapOf):
+        kind, infix = kind.value, ".NAME."
+    elif isinstance(kind, ListOf):
+        kind, infix = kind.item, "[]."
+    kind = kind.section if isinstance(kind, Overrides) else kind
+    kinds = kind.sections if isinstance(kind, Variants) else (kind,)
+    is_alias = key is INVENTORY.keys["no_proxy"]
+    return [(infix, section) for section in kinds if isinstance(section, Section) and not is_alias]
+
+
+def rows_below(path, key, described) -> Iterator[str]:
+    """`described` has the path at which each section was first listed."""
+    for infix, section in sections_of(key):
+        if section in described:
+            continue
+        described[section] = path
+        for inner in section.keys.values():
+            yield row(f"{path}{infix}{inner.name}", inner)
+            yield from rows_below(f"{path}{infix}{inner.name}", inner, described)
+
+
+def row(path, key):
+    meaning = [key.doc]
+    if key.kind.note:
+        meaning.append(f"({key.kind.note})")
+    if key.synonyms:
+        meaning.append(f"Also {', '.join(f'`{word}`' for word in key.synonyms)}.")
+    if key.example:
+        meaning.append(f"Example: `{key.example}`")
+    cells = (f"`{path}`", "<br>".join(defaults(path, key)), " ".join(meaning))
+    return f"| {' | '.join(cell.replace('|', '&#124;') for cell in cells)} |"
+
+
+def defaults(path, key) -> Iterator[str]:
+    if key.required:
+        yield "required"
+    elif not isinstance(key.kind, Section) and key.default not in (None, (), {}):
+        yield f"`{flow(key.default)}`"
+    for number, edition in EDITIONS.items():
+        for default in edition:
+            if default.key == path:
+                yield f"edition {number}: `{flow(default.value)}`"
+            elif isinstance(key.kind, MapOf) and default.key.startswith(f"{path}."):
+                yield f"edition {number}: `{default.path[-1]}: {default.value}`"
+
+
+def table(title, text, rows):
+    intro = [text, ""] if text else []
+    return "\n".join([f"## {title}", "", *intro, "| key | default | meaning |", "| --- | --- | --- |", *rows, ""])
+
+
+def every_key() -> str:
+    """An inventory with `hosts` in which every key has its default."""
+    lines = ["name: demo", "hosts:"]
+    for name, values in HOSTS.items():
+        keys = [key for key in HOST.keys.values() if name == "node1" or key.name in values]
+        lines += [f"  {name}:", *(f"    {key.name}: {flow(values.get(key.name, key.default))}" for key in keys)]
+    for key in INVENTORY.keys.values():
+        if key.name not in ("name", "hosts", *LISTS.values()):
+            lines += with_default(key, "")
+    return "\n".join(lines) + "\n"
+
+
+def with_default(key, indent) -> Iterator[str]:
+    if isinstance(key.kind, Section) and not key.optional:
+        yield f"{indent}{key.name}:"
+        for inner in key.kind.keys.values():
+            yield from with_default(inner, indent + "  ")
+    else:
+        yield f"{indent}{key.name}: {key.example if key.required else flow(key.default)}"
