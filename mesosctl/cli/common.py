@@ -28,7 +28,7 @@ def inventory_option(function: Function) -> Function:
         required=False,
         expose_value=False,
         type=click.Path(),
-        callback=_remember,
+        callback=remember_inventory,
     )
     return argument(inventory_only_option(function))
 
@@ -48,7 +48,7 @@ def inventory_only_option(function: Function) -> Function:
         metavar="FILE",
         expose_value=False,
         type=click.Path(),
-        callback=_remember,
+        callback=remember_inventory,
         help="Inventory file. Default: $MESOSCTL_INVENTORY or ./inventory.yaml.",
     )
     return option(inject)  # type: ignore[return-value]
@@ -66,7 +66,7 @@ def _inventory_path(named: str | None) -> Path:
         raise
 
 
-def _remember(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
+def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> None:
     if value is None:
         return
     if ctx.meta.get(_META, value) != value:

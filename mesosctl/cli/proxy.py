@@ -24,6 +24,7 @@ from mesosctl.cli.common import (
     inventory_only_option,
     inventory_option,
     print_document,
+    remember_inventory,
     run_options,
 )
 from mesosctl.cli.session import Session, exit_code
@@ -48,28 +49,45 @@ def proxy() -> None:
     """
 
 
+def _url_or_inventory(ctx: click.Context, param: click.Parameter, value: str | None) -> str | None:
+    """Both arguments are optional, so the first one may be the inventory."""
+    if value and re.search(r"://|:[0-9]+/?$", value) and not Path(value).is_file():
+        return value
+    remember_inventory(ctx, param, value)
+    return None
+
+
 @proxy.command("set")
+@click.argument("url", required=False, callback=_url_or_inventory)
 @inventory_option
 @change_options
 @accept_option
 @run_options
 def set_(
-    inventory: Path, dry_run: bool, diff: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
+    url: str | None,
+    inventory: Path,
+    dry_run: bool,
+    diff: bool,
+    yes: bool,
+    accepted: tuple[str, ...],
+    options: RunOptions,
 ) -> ExitCode:
     """Configure every tool on the hosts to use the inventory's proxy.
+
+    With a URL, that becomes the inventory's proxy; its login and exceptions stay.
 
     The hosts try the proxy first. If it refuses the login, nothing is changed; if it cannot be reached, that is a
     warning. Shows what will change and asks. If Docker's settings change, running engines are restarted: one first,
     then the others in batches. Containers keep running; any that cannot are listed before you are asked.
     """
     session = Session(inventory, options)
-    if not (session.cluster.proxy.configured or session.cluster.proxy.ca):
+    if not (url or session.cluster.proxy.configured or session.cluster.proxy.ca):
         raise UsageError(
             "the inventory declares no proxy",
             where=str(inventory),
-            fix="set one under `proxy:` (http, https), or restore the previous settings with: mesosctl proxy unset",
+            fix="give its URL, or set one under `proxy:`; or restore the previous settings with: mesosctl proxy unset",
         )
-    return session.finish(session.perform(SetProxy(), yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
+    return session.finish(session.perform(SetProxy(url), yes=yes, dry_run=dry_run, diff=diff, accepted=accepted).report)
 
 
 @proxy.command()

@@ -7,12 +7,17 @@ from dataclasses import replace
 from typing import TypeVar
 
 from mesosctl.engine.step import Step
+from mesosctl.errors import UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_trial
-from mesosctl.operations.base import Plan, StepsOperation
+from mesosctl.inventory import edit
+from mesosctl.model import ProxyUrl
+from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.report import Report
+from mesosctl.settings.formats import PROXY_ADDRESS
+from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Stage
 from mesosctl.tasks.proxy import tools
 from mesosctl.tasks.refusal import Refusal
@@ -27,10 +32,30 @@ Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
 class SetProxy(StepsOperation):
     """Tries the new settings before it writes them: a wrong password would cut every tool off."""
 
-    def __init__(self) -> None:
+    def __init__(self, url: str | None = None) -> None:
+        """A `url` takes the place of the inventory's. Raises UsageError."""
         super().__init__(action="proxy set", steps=[STEP], question="Write these proxy settings?")
+        self._url = _address(url) if url else None
 
     def plan(self, context: Context) -> Plan:
+        text = self._inventory(context)
+        if text is None:
+            return self._tried(context)
+        context.events.say(f"{context.cluster.path.name} will get the proxy {self._url}")
+        plan = self._tried(_selected(context, context.with_inventory(text)))
+        return replace(plan, pending=not (plan.report and plan.report.interrupted))
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        text = self._inventory(context)
+        return super().apply(plan, context if text is None else _selected(context, context.write_inventory(text)))
+
+    def _inventory(self, context: Context) -> bytes | None:
+        """Its new text; None if it stays as it is."""
+        path = context.cluster.path
+        text = edit.with_proxy(path, self._url) if self._url else None
+        return text if text and text != edit.read(path) else None
+
+    def _tried(self, context: Context) -> Plan:
         with context.run() as run:
             run.gather()
             trials = list(grouped(proxy_trial.gather(run)))
@@ -45,6 +70,22 @@ class SetProxy(StepsOperation):
                 _warn(context, hosts, trial)
         warn(context, overrides=True)
         return super().plan(context)
+
+
+def _address(url: str) -> ProxyUrl:
+    try:
+        address = PROXY_ADDRESS.parse(url)
+    except Wrong as wrong:
+        raise UsageError(wrong.message or "this is not a proxy's URL", fix=f"give {PROXY_ADDRESS.expected}") from None
+    if address.username:
+        fix = "set proxy.username and proxy.password (env:NAME or file:PATH) in the inventory"
+        raise UsageError("other users of this machine could read a login on the command line", fix=fix)
+    return address.url
+
+
+def _selected(context: Context, edited: Context) -> Context:
+    """The edited cluster with the hosts that --limit has selected."""
+    return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
 
 
 class UnsetProxy(StepsOperation):

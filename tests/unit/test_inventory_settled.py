@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError
 from mesosctl.facts import assumed
 from mesosctl.facts.identity import ClusterRecord, IdentityFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
@@ -240,3 +240,15 @@ def test_a_damaged_copy_of_what_was_learned_is_written_again(mesosctl, damage):
     file.write_text(damage)
     mesosctl("bootstrap -y")
     assert file.read_text() == intact
+
+
+def test_proxy_set_writes_its_url_into_the_inventory(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr("mesosctl.inspection.proxy_trial.gather", lambda run: {})
+    monkeypatch.setattr("mesosctl.inspection.proxy_overrides.gather", lambda run: {})
+    mesosctl("proxy set http://proxy.example.com:3128 --dry-run", 2)
+    assert "sesame" not in mesosctl("proxy set http://bob:sesame@proxy.example.com:3128 -y", ExitCode.USAGE).err
+    assert FILE.read_text() == LISTS
+    mesosctl("proxy set http://proxy.example.com:3128 inventory.yaml -y --limit 192.0.2.21")
+    assert FILE.read_text().endswith("192.0.2.22]\nproxy: http://proxy.example.com:3128/\n")
+    assert set(hosts.written) == {"192.0.2.21"}
+    mesosctl("proxy set inventory.yaml --dry-run --limit 192.0.2.21")
