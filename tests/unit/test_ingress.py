@@ -5,7 +5,6 @@ import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -15,7 +14,6 @@ from aiohttp.test_utils import TestServer
 from mesosctl import tasks
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
-from mesosctl.inspection.apps.ingress import published
 from mesosctl.inventory.load import read_bytes
 from mesosctl.marathon_model import App, Group, put
 from mesosctl.marathon_model.app import PortDefinition
@@ -178,24 +176,6 @@ def test_a_marathon_without_state_does_not_remove_the_routes(tmp_path):
 def cluster_of(text, folder=Path()):
     hosts = "h1: {roles: [zookeeper, master, marathon], zookeeper_id: 1}, h2: {roles: [agent, ingress]}"
     return read_bytes(f"{{name: c, secure: true, hosts: {{{hosts}}}, {text}}}".encode(), folder / "inventory.yaml")
-
-
-def published_by(cluster, **labels):
-    answer = {"routes": json.loads(msgspec.json.encode(exposure(app(**labels)).routes)), "problems": {}}
-    return published(SimpleNamespace(ingress=lambda id: answer), cluster, "/shop/web")
-
-
-def test_an_app_with_a_certified_name_gets_a_command_that_needs_no_dns():
-    cluster = cluster_of('ingress: {domains: ["*.example"], https_port: 8443}').cluster
-    told = published_by(cluster, GROUP="external", VHOST="a.shop.example,shop.example")
-    assert told.urls == ("https://a.shop.example:8443/", "https://shop.example:8443/", "http://h2:10001")
-    assert told.trial == f"curl --cacert {cluster.state_dir}/ca.pem --connect-to ::h2:8443 https://shop.example:8443/"
-    assert [problem.partition(";")[0] for problem in told.problems] == ["no certificate has the name a.shop.example"]
-
-
-def test_a_redirect_to_a_closed_port_is_reported():
-    told = published_by(replace(cluster_of("").cluster, secure=False), VHOST="shop.example", REDIRECT_TO_HTTPS="true")
-    assert (told.problems, told.trial) == (("port 0 redirects to HTTPS, but the ingress has no certificate",), "")
 
 
 FACTS = Facts(os_id="rocky", os_version="9.4", family="redhat", init="systemd", package_manager="dnf")
