@@ -3,6 +3,9 @@
 The toolkit and the runtime share this package, and it imports neither. It has no clock and does no I/O. `parse_…` and
 `update_…` read JSON, and raise InvalidJson if it is not a definition; `validate…` find what is wrong with a definition;
 `admit` also refuses what would have no effect (`field_table`); `…_json` write what clients read.
+
+A change of the tree is a list of `edits`. `review` gives the verdict on it, from `mistakes` and `consequences`.
+Marathon calls it in a dry run, and the toolkit calls it through `preview` for a Marathon that has none.
 """
 
 from mesosctl.marathon_model.admission import (
