@@ -23,7 +23,7 @@ from mesosctl.marathon_model.group import (
     parent,
     put,
     put_all,
-    remove,
+    remove_all,
 )
 from mesosctl.marathon_model.group_parser import earlier_version, parse_pod, update_group
 from mesosctl.marathon_model.pod import Pod
@@ -75,7 +75,7 @@ def requests_of(change: Change) -> Iterator[list[Edit]]:
 
 
 class TreeDraft:
-    """A tree with the edits so far. An edit that is refused leaves it as it was."""
+    """A tree with the edits of one request, which are all of one kind. An edit that is refused leaves it as it was."""
 
     def __init__(
         self, root: Group, setup: Setup, versions: StoredVersions | None = None, max_apps: int | None = None
@@ -87,6 +87,8 @@ class TreeDraft:
         self._waiting: dict[str, RunSpec] = {}
         """Put into the tree all at once, so that a long list takes linear time."""
         self._waiting_groups: set[str] = set()
+        self._removed: set[str] = set()
+        """Likewise."""
         self.written: list[RunSpec] = []
         """What the edits of apps and pods have made, in their order."""
 
@@ -95,6 +97,9 @@ class TreeDraft:
         if self._waiting:
             self._root = put_all(self._root, self._waiting.values())
             self._waiting, self._waiting_groups = {}, set()
+        if self._removed:
+            self._root = Group() if ROOT in self._removed else remove_all(self._root, self._removed)
+            self._removed = set()
         return self._root
 
     def apply(self, edit: Edit) -> None:
@@ -107,7 +112,7 @@ class TreeDraft:
             case "group":
                 self._root = self._with_group(edit)
             case "removal" if self._spec(edit.id) or self._is_group(edit.id):
-                self._root = remove(self.tree, edit.id)
+                self._removed.add(edit.id)
             case "restart" if isinstance(self._spec(edit.id), App):
                 pass
             case _:

@@ -7,7 +7,7 @@ A tree is never changed: functions return a new one, which shares everything tha
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import TypeAlias, TypeVar
 
 import msgspec
@@ -184,18 +184,26 @@ def _unshared(group: Group, other: Group | None) -> Iterator[tuple[str, RunSpec]
 
 def remove(root: Group, id: str) -> Group:
     """The tree without the app, pod or group with this id."""
-    if id == root.id:
-        return Group(root.id)
-    step = child_of(root.id, id)
-    if step is None:
+    return Group(root.id) if id == root.id else remove_all(root, [id])
+
+
+def remove_all(root: Group, ids: Collection[str]) -> Group:
+    """The same for many ids below `root`, without copying a group once for each of them."""
+    own, deeper = set[str](), dict[str, list[str]]()
+    for id in ids:
+        step = child_of(root.id, id)
+        if step == id:
+            own.add(id)
+        elif step and step in root.groups:
+            deeper.setdefault(step, []).append(id)
+    if not own and not deeper:
         return root
-    if step in root.groups and step != id:
-        return _replace(root, groups={**root.groups, step: remove(root.groups[step], id)})
-    return _replace(root, apps=_without(root.apps, id), pods=_without(root.pods, id), groups=_without(root.groups, id))
+    groups = root.groups | {step: remove_all(root.groups[step], inside) for step, inside in deeper.items()}
+    return _replace(root, apps=_without(root.apps, own), pods=_without(root.pods, own), groups=_without(groups, own))
 
 
-def _without(items: dict[str, _Item], id: str) -> dict[str, _Item]:
-    return {key: item for key, item in items.items() if key != id}
+def _without(items: dict[str, _Item], ids: set[str]) -> dict[str, _Item]:
+    return {id: item for id, item in items.items() if id not in ids}
 
 
 # Dependencies. If a group depends on something, so does everything in it; and to depend on a group means to depend on

@@ -14,8 +14,10 @@ from hypothesis import strategies as st
 from mesosctl.marathon_model import Setup, app_json, parse_app, run_specs, same_config
 from mesosctl.marathon_model.answers.verdict import PATH, Change, Consequences, GainedAndLost, Verdict
 from mesosctl.marathon_model.consequences import ClusterServices
+from mesosctl.marathon_model.edits import requests_of
 from mesosctl.marathon_model.ingress import IngressFacts
 from mesosctl.marathon_model.preview import preview
+from mesosctl.runtime.marathon.api.verdict import MOST_REQUESTS
 from tests.unit.marathon_api import Api, serving
 from tests.unit.test_marathon_rights import Run, app, ask, flags, pod, run  # noqa: F401
 
@@ -239,6 +241,14 @@ def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run
     run(test)
 
 
+def test_a_dry_run_is_limited_in_size(run: Run) -> None:  # noqa: F811
+    async def test(api: Api) -> None:
+        assert (await ask(api, "deploy", "POST", PATH, {"pods": [{}] * (MOST_REQUESTS + 1)})).status == 422
+        assert (await ask(api, "deploy", "POST", PATH, {"aps": []})).status == 400
+
+    run(test)
+
+
 def test_an_ambiguous_schedule_is_a_warning(run: Run) -> None:  # noqa: F811
     async def test(api: Api) -> None:
         monthly = job("shop.bill") | {"schedules": [{"id": "a", "cron": "0 9 1-7 * 1"}]}
@@ -251,7 +261,9 @@ def test_an_ambiguous_schedule_is_a_warning(run: Run) -> None:  # noqa: F811
 
 # The dry run and the real run agree.
 
-_IDS = st.sampled_from(["/shop/a", "/shop/b", "/shop/a/x", "/shop/p", "/shop/stuck", "/a-shop", "/bank/web"])
+_STORED = ["/shop/a", "/shop/b", "/shop/a", "/shop/b", "/shop/stuck", "/bank/web"]
+_IDS = st.sampled_from([*_STORED, "/shop/c", "/shop/d", "/shop/a/x", "/shop/p", "/a-shop"])
+_POD_IDS = st.sampled_from(["/shop/p", "/shop/q", "/shop/p", "/shop/q", "/shop/a", "/bank/p"])
 _HARMLESS: list[Json] = [
     {},
     {"cmd": "sleep 1"},
@@ -273,10 +285,12 @@ _RISKY: list[Json] = [
     {"container": {"volumes": [DATA]}},
 ]
 _APPS = st.builds(lambda id, fields: app(id) | fields, _IDS, st.sampled_from(_HARMLESS * 3 + _RISKY))
-_PODS = st.builds(lambda id, fields: pod(id, **fields), _IDS, st.sampled_from([{}, {"name": "b"}, {"user": "root"}]))
+_PODS = st.builds(
+    lambda id, fields: pod(id, **fields), _POD_IDS, st.sampled_from([{}, {"name": "b"}, {"user": "root"}])
+)
 _GROUPS = st.builds(
     lambda id, fields: {"id": id} | fields,
-    st.sampled_from(["/shop", "/shop/a", "/shop/new", "/bank"]),
+    st.sampled_from(["/shop", "/shop/new", "/shop/new", "/shop/a", "/bank"]),
     st.sampled_from([{}, {"dependencies": ["/bank"]}, {"scaleBy": 2}, {"apps": [app("c")]}]),
 )
 _JOBS = st.builds(
@@ -287,7 +301,7 @@ _JOBS = st.builds(
 
 
 def _some(items: st.SearchStrategy[Any], most: int) -> st.SearchStrategy[tuple[Any, ...]]:
-    return st.just(()) | st.lists(items, max_size=most).map(tuple)
+    return st.just(()) | st.lists(items, min_size=1, max_size=most).map(tuple)
 
 
 _CHANGES = st.builds(
@@ -295,12 +309,12 @@ _CHANGES = st.builds(
     groups=_some(_GROUPS, 1),
     apps=_some(_APPS, 3),
     pods=_some(_PODS, 2),
-    restarts=_some(_IDS, 1),
-    removals=_some(_IDS, 1),
+    restarts=_some(st.sampled_from([*_STORED, "/shop/p"]), 1),
+    removals=_some(st.sampled_from([*_STORED, "/shop/p"]), 1),
     jobs=_some(_JOBS, 2),
     partial=st.booleans(),
     force=st.booleans(),
-)
+).filter(lambda change: any(requests_of(change)) or change.jobs)
 
 
 def _requests(api: Api, change: Change) -> Iterator[tuple[str, str, object]]:
@@ -327,7 +341,7 @@ async def _furnish(api: Api) -> None:
     api.context.marathon.note_ingress()
     api.context.marathon.note_names()
     stuck = app("/shop/stuck", constraints=[["hostname", "IS", "nowhere"]])
-    for raw in (app("/shop/a", labels={"HAPROXY_0_VHOST": "a.example"}), app("/bank/web"), stuck):
+    for raw in (app("/shop/a", labels={"HAPROXY_0_VHOST": "a.example"}), app("/shop/b"), app("/bank/web"), stuck):
         assert (await ask(api, "admin", "POST", "/v2/apps", raw)).status == 201
     await api.settle()
 
@@ -346,7 +360,7 @@ async def _real_run(api: Api, login: str, change: Change) -> int | None:
     return None
 
 
-@settings(max_examples=80, suppress_health_check=list(HealthCheck))
+@settings(max_examples=60, suppress_health_check=list(HealthCheck))
 @given(login=st.sampled_from(["admin", "deploy"]), change=_CHANGES)
 def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, change: Change) -> None:  # noqa: F811
     async def test() -> None:

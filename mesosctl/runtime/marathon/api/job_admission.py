@@ -30,6 +30,8 @@ class JobAdmission:
         self._request = request
         self._rehearsed: dict[str, JobSpec] = {}
         """What a dry run would have stored so far."""
+        self._count: int | None = None
+        """How many jobs there would then be."""
 
     def job(self, raw: object, presence: Presence, *, id: str | None = None, keeps_schedule: bool = False) -> JobSpec:
         """`id` is the one that the definition must have."""
@@ -62,7 +64,10 @@ class JobAdmission:
         except ModelError as error:
             review.refuse(error, str(raw.get("id") or ""), raw)
             return
-        review.compare_job(self._present(job.id), job)
+        old = self._present(job.id)
+        review.compare_job(old, job)
+        if old is None:
+            self._count = (self._count or len(self._context.marathon.jobs.jobs)) + 1
         self._rehearsed[job.id] = job
         for schedule in job.schedules:
             for doubt in cron.warnings(schedule, time.time(), _SCHEDULE):
@@ -78,10 +83,9 @@ class JobAdmission:
 
     def _fitting(self, old: JobSpec | None, job: JobSpec) -> JobSpec:
         self._context.marathon.jobs.check(job)
-        if old is None and self._rehearsed:
-            count = len(self._context.marathon.jobs.jobs.keys() | self._rehearsed.keys())
-            if full := room_for_one_more(field_table.TOTAL_JOBS, count, self._context.setup.limits):
-                raise ValidationError(*full)
+        limits = self._context.setup.limits
+        if old is None and self._count and (full := room_for_one_more(field_table.TOTAL_JOBS, self._count, limits)):
+            raise ValidationError(*full)
         return job
 
 

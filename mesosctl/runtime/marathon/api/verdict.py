@@ -7,7 +7,8 @@ import asyncio
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model.answers.verdict import PATH, Change
+from mesosctl.marathon_model import ValidationError, Violation
+from mesosctl.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.marathon_model.consequences import ClusterServices
 from mesosctl.marathon_model.edits import Presence, requests_of
 from mesosctl.marathon_model.ingress import IngressFacts
@@ -17,6 +18,9 @@ from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
+
+MOST_REQUESTS = 5000
+"""Groups, pods and jobs in one dry run. Each is as much work as a real request."""
 
 
 class VerdictRoutes:
@@ -32,12 +36,15 @@ class VerdictRoutes:
             change = msgspec.convert(await body(request), Change)
         except msgspec.ValidationError as error:
             raise ApiError(400, "Invalid JSON", details=str(error)) from None
+        if len(change.groups) + len(change.pods) + len(change.jobs) > MOST_REQUESTS:
+            message = f"a dry run takes at most {MOST_REQUESTS} groups, pods and jobs"
+            raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
         review = ChangeReview(self._services())
         await self._rehearse_tree(request, change, review)
         jobs, presence = JobAdmission(self._context, request), Presence.NEW if change.create_only else Presence.ANY
         for raw in change.jobs:
             jobs.rehearse(raw, presence, review)
-            await asyncio.sleep(0)
+            await _pause(request)
         return answer(request, review.verdict())
 
     async def _rehearse_tree(self, request: web.Request, change: Change, review: ChangeReview) -> None:
@@ -48,10 +55,17 @@ class VerdictRoutes:
             rehearsed = await admission.rehearse(new, edits, review)
             new = rehearsed.root
             restarted.update(rehearsed.restarted)
-            await asyncio.sleep(0)  # others are answered in between, as they are between real requests
+            await _pause(request)
         await asyncio.to_thread(review.compare, old, new, restarted)
 
     def _services(self) -> ClusterServices:
         marathon = self._context.marathon
         unreported = IngressFacts() if marathon.has_ingress else None
         return ClusterServices(marathon.serving.facts() or unreported, marathon.has_names)
+
+
+async def _pause(request: web.Request) -> None:
+    """Let others be answered, as they are between real requests, and give up if nobody waits for the verdict."""
+    await asyncio.sleep(0)
+    if request.transport is None:
+        raise ApiError(400, "The client has closed the connection")
