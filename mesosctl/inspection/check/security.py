@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import CheckResult, CheckSeverity
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Hardening, Role
 from mesosctl.model.vault import OPERATOR
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import logins
@@ -42,6 +42,20 @@ def _opt_in(key: str, value: str = "true") -> str:
     return f"add `{key}: {value}` under `hardening` in the inventory, then run: mesosctl bootstrap"
 
 
+def _opt_in_with_task_user(hardening: Hardening, key: str) -> str:
+    return _opt_in(key) if hardening.task_user else f"{_opt_in(key)}; it needs `task_user`"
+
+
+def _separation_of_tasks(hardening: Hardening) -> Iterator[Gap]:
+    if not hardening.no_new_privileges:
+        message = "tasks can use setuid programs, and outlive their app through cron"
+        yield Gap(message, _opt_in_with_task_user(hardening, "no_new_privileges"))
+    if not hardening.private_directories:
+        yield Gap("tasks can read the volumes of other groups", _opt_in("private_directories"))
+    if not hardening.private_images:
+        yield Gap("apps can run the private images of other groups from an agent's cache", _opt_in("private_images"))
+
+
 def _options(cluster: Cluster) -> Iterator[Gap]:
     """One gap for each key of `hardening` that is off, or cannot have its full effect."""
     hardening, granted = cluster.hardening, cluster.mesos.authentication
@@ -61,8 +75,10 @@ def _options(cluster: Cluster) -> Iterator[Gap]:
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield Gap("apps run as root unless they set `user`", _opt_in("task_user", "mesos-task"))
     if not hardening.group_users and cluster.distribution == "bundled":
-        fix = _opt_in("group_users") + "; it needs `task_user`" * (not hardening.task_user)
-        yield Gap("the commands of all groups share an account, and can read each other's secrets", fix)
+        shared = "the commands of all groups share an account, and can read each other's secrets"
+        yield Gap(shared, _opt_in_with_task_user(hardening, "group_users"))
+    if cluster.distribution == "bundled":
+        yield from _separation_of_tasks(hardening)
     if cluster.with_role(Role.MONITORING) and not hardening.protect_monitoring:
         yield Gap("Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring"))
     if not hardening.restrict_node_key:
