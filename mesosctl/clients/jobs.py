@@ -8,8 +8,7 @@ from collections import defaultdict
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import quote
 
-import msgspec
-
+from mesosctl.clients.answers import LogPart, decoded
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
 from mesosctl.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
@@ -77,8 +76,8 @@ class JobClient:
     def stop(self, id: str, run_id: str) -> None:
         self._ask_about(id, "POST", _path(id, "runs", run_id, "actions", "stop"))
 
-    def log(self, id: str, task: str, file: str, **position: int) -> Json:
-        return self.marathon.log(f"job:{id}", task, file, **position)
+    def log(self, id: str, task: str, file: str, **position: int) -> LogPart:
+        return self.marathon.log_part(f"job:{id}", task, file, **position)
 
     def deploy_group(self) -> str | None:
         """The first group of the caller, if it is a `deploy` login."""
@@ -103,10 +102,7 @@ class JobClient:
             raise NotFound(f"Job '{id}' does not exist", where=self.marathon.url, fix=_advice(id, known)) from None
 
     def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
-        try:
-            return msgspec.convert(answer, kind)
-        except msgspec.ValidationError as error:
-            raise MarathonError(f"gave an unexpected answer: {error}", where=self.marathon.url) from None
+        return decoded(answer, kind, self.marathon.url)
 
 
 def runs_by_host(marathon: MarathonClient) -> dict[str, tuple[ActiveRun, ...]]:

@@ -7,6 +7,7 @@ from urllib.parse import quote
 
 import msgspec
 
+from mesosctl.clients.answers import decoded
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
@@ -44,7 +45,4 @@ class SecretClient:
         return self._decoded(self._marathon.request("PUT", f"{PATH}/{quote(name)}", body, query), SecretStatus)
 
     def _decoded(self, answer: object, kind: type[Answer]) -> Answer:
-        try:
-            return msgspec.convert(answer, kind)
-        except msgspec.ValidationError as error:
-            raise MarathonError(f"gave an unexpected answer: {error}", where=self._marathon.url) from None
+        return decoded(answer, kind, self._marathon.url)

@@ -78,6 +78,14 @@ def test_apply_takes_a_folder_and_reports_every_invalid_job_before_it_stores_any
     assert marathon.get("/v1/jobs/a").status == 404
 
 
+def test_a_dry_run_and_the_real_run_give_the_same_warning_about_a_schedule(marathon: SecuredMarathon) -> None:
+    billing = {"id": "billing", "run": SMALL | {"cmd": "true"}, "schedules": [{"id": "s", "cron": "0 9 1-7 2 1"}]}
+    for words, expected in ((["--dry-run"], 2), ([], 0)):
+        code, out, err = job(marathon, "apply", "-", "-o", "json", *words, given=billing)
+        assert (code, "Next runs: " in err, "1#1" in err) == (expected, True, True), err
+        assert [finding["code"] for finding in json.loads(out)["findings"]] == ["ambiguous-schedule"]
+
+
 def test_ctrl_c_stops_a_one_off_job_and_leaves_nothing(marathon: SecuredMarathon) -> None:
     process = start(marathon, "run", "--cmd", "trap 'echo bye; exit' TERM; echo ready; sleep 1000 & wait")
     assert process.stdout is not None

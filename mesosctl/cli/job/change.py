@@ -9,6 +9,7 @@ from mesosctl.cli.common import dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
 from mesosctl.cli.output.operation import perform
+from mesosctl.cli.output.verdict import accept_mistake_option
 from mesosctl.definitions.files import files_in, read
 from mesosctl.definitions.jobs import as_jobs, job_id
 from mesosctl.errors import ExitCode
@@ -19,16 +20,17 @@ from mesosctl.operations.apps.jobs import ApplyJobs, DestroyJobs
 @click.command(short_help="Create or update jobs and their schedules from definitions.")
 @outcome.documented("job apply")
 @click.argument("files", metavar="FILE...", nargs=-1, required=True, type=click.Path(allow_dash=True))
+@accept_mistake_option
 @dry_run_option
 @connection_options
-def apply(files: tuple[str, ...], dry_run: bool, connection: ClusterConnection) -> ExitCode:
+def apply(files: tuple[str, ...], accepted: tuple[str, ...], dry_run: bool, connection: ClusterConnection) -> ExitCode:
     """Create or update jobs from JSON or YAML files, or folders of them; - is standard input.
 
     A job gets exactly the `schedules` of its definition. Nothing is changed unless all definitions are valid. Running
     tasks are left alone.
     """
     definitions = as_jobs(definition for file in files_in(files) for definition in read(file))
-    return perform(ApplyJobs(definitions=definitions), ApplyJobsView(), connection, dry_run=dry_run)
+    return perform(ApplyJobs(definitions=definitions, accepted=accepted), ApplyJobsView(), connection, dry_run=dry_run)
 
 
 @click.command(short_help="Destroy jobs with their schedules and history.")

@@ -8,6 +8,7 @@ from mesosctl.cli.layout import say
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.job_runs import local_time
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.output.verdict import show_warnings, verdict_document
 from mesosctl.operations.apps.jobs import JobApplied, JobRemoval, JobRemovalPlan, JobsPlan
 from mesosctl.text import plural
 
@@ -25,6 +26,7 @@ class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
         self._dry_run = dry_run
         for warning in plan.warnings:
             say(f"warning: {warning}", err=True)
+        show_warnings(plan.verdict, plan.accepted)
         for change in plan.changes:
             show_diff(change.diff)
             if dry_run:
@@ -38,7 +40,10 @@ class ApplyJobsView(OperationView[JobsPlan, JobApplied, None]):
         if plan is None:
             return {}
         changes = plan.changes if self._dry_run else [event.change for event in events]
-        return {"jobs": [{"id": change.id, "change": change.kind} for change in changes]}
+        return {
+            "jobs": [{"id": change.id, "change": change.kind} for change in changes],
+            "findings": verdict_document(plan.verdict)["findings"],
+        }
 
 
 class DestroyJobsView(OperationView[JobRemovalPlan, JobRemoval, None]):

@@ -66,12 +66,12 @@ class RunOutput:
                     part = self._jobs.log(self._id, task, name, tail=self._lines)
                 else:
                     part = self._jobs.log(self._id, task, name, offset=offset or 0, length=_PIECE_BYTES)
-                if part["size"] < (offset or 0):  # the file was rotated
+                if part.size < (offset or 0):  # the file was rotated
                     self._offsets[task, name] = 0
                     continue
-                self._offsets[task, name] = part["nextOffset"]
-                self._write(name, part["data"])
-                if not part["data"] or part["nextOffset"] >= part["size"]:
+                self._offsets[task, name] = part.next_offset
+                self._write(name, part.data)
+                if not part.data or part.next_offset >= part.size:
                     break
 
     def _copy_tasks(self, run: RunStatus) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import Literal
 
 import msgspec
@@ -15,6 +15,8 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import masked_diff
 from mesosctl.marathon_model.answers.jobs import JobStatus
+from mesosctl.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
 from mesosctl.text import plural
 
@@ -32,6 +34,8 @@ class JobChange:
 
 @frozen(kw_only=True)
 class JobsPlan(MarathonPlan):
+    verdict: Verdict
+    accepted: Collection[str] = ()
     changes: tuple[JobChange, ...] = ()
     warnings: tuple[str, ...] = ()
     """About the text of the files."""
@@ -49,14 +53,24 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
 
     definitions: Sequence[Definition]
     """As `definitions.jobs.as_jobs` gives them."""
+    accepted: Collection[str] = ()
+    """The codes of the probable mistakes that the user accepts."""
+    command: str = "job apply"
+    """The command whose `--accept` a refusal suggests."""
 
     def plan(self, connection: ClusterConnection) -> JobsPlan:
         jobs = JobClient(connection.marathon)
         connection.refuse_images({"id": job.id, "container": job.body["run"]} for job in self.definitions)
         stored = {job.id: job for job in jobs.jobs("schedules")}
-        changes = self._changes(jobs, stored)
+        verdict = admission.ask(connection, Change(jobs=tuple(job.body for job in self.definitions)))
+        changes = () if verdict.refusals else self._changes(jobs, stored)
+        verdict = _excusing_unchanged(verdict, changes)
+        sources = {job.id: job.source for job in self.definitions}
         return JobsPlan(
             pending=any(change.kind != "none" for change in changes),
+            refusal=admission.refusal(verdict, self.accepted, sources, command=self.command),
+            verdict=verdict,
+            accepted=self.accepted,
             changes=changes,
             warnings=file_warnings(self.definitions),
         )
@@ -71,7 +85,7 @@ class ApplyJobs(MarathonOperation[JobsPlan, JobApplied, None]):
                 emit(JobApplied(change=change, next_run_at=job.next_run_at))
 
     def _changes(self, jobs: JobClient, stored: dict[str, JobStatus]) -> tuple[JobChange, ...]:
-        """Raises InvalidDefinition, with the problems of all definitions."""
+        """Raises InvalidDefinition with all that a Marathon before 0.4, which gives no verdict, refuses here."""
         changes, problems = [], []
         for definition in self.definitions:
             try:
@@ -123,6 +137,16 @@ def _change(jobs: JobClient, definition: Definition, stored: JobStatus | None) -
     if before == after:
         return JobChange(definition=definition, kind="none")
     return JobChange(definition=definition, kind="update", diff=masked_diff(definition.id, before, after))
+
+
+def _excusing_unchanged(verdict: Verdict, changes: Sequence[JobChange]) -> Verdict:
+    """The verdict that stands in for a Marathon before 0.4 takes every job as new, and so its mistakes too."""
+    unchanged = {change.id for change in changes if change.kind == "none"}
+    return msgspec.structs.replace(
+        verdict,
+        mistakes=tuple(mistake for mistake in verdict.mistakes if mistake.id not in unchanged),
+        warnings=(*verdict.warnings, *(mistake for mistake in verdict.mistakes if mistake.id in unchanged)),
+    )
 
 
 def _definition_of(job: JobStatus) -> Json:
