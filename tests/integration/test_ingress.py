@@ -110,6 +110,11 @@ class Site:
     def settle(self):
         eventually(lambda: not self.marathon("GET", "/v2/deployments"))
 
+    def states(self, id):
+        """What Marathon says about the app's URLs."""
+        (diagnosis,) = self.marathon("GET", f"/v2/diagnoses?id={id}")["diagnoses"]
+        return {url["url"]: url["message"] or url["state"] for url in diagnosis["urls"]}
+
     def request(self, host, path="/", *, port=None, method="GET", source="127.0.0.1", **headers):
         connection = http.client.HTTPConnection("127.0.0.1", port or self.port, timeout=60, source_address=(source, 0))
         with closing(connection):
@@ -147,7 +152,8 @@ def site(tmp_path_factory, monkeypatch):
 def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
     ports = {"portDefinitions": [{"port": site.service_port}], "instances": 2}
     site.deploy("/shop/web", "one", SHOP, **ports)
-    eventually(lambda: site.status()["tasks"] == 2)
+    urls = (f"http://shop.example:{site.port}/", f"http://127.0.0.1:{site.service_port}")
+    eventually(lambda: site.status()["tasks"] == 2 and site.states("/shop/web") == dict.fromkeys(urls, "served"))
     assert site.get("Shop.Example:80") == site.get("any", port=site.service_port) == "one /"
     assert site.get("other.example") == 404
     configuration = (site.folder / "run" / "haproxy.cfg").read_text()
@@ -168,6 +174,13 @@ def test_rolling_upgrade_loses_no_request_and_routes_outlive_marathon(site):
     print(answers)
     assert set(answers) == {"one /", "two /"}
     assert (site.folder / "run" / "haproxy.cfg").read_text() == configuration, "tasks change without a reload"
+
+    busy_port = site.busy.getsockname()[1]
+    site.deploy("/deaf", "", {"0_VHOST": "deaf.example", "0_PORT": str(busy_port)}, cmd="sleep 600", healthChecks=[])
+    eventually(lambda: "cannot connect to its tasks: connection refused" in str(site.states("/deaf")))
+    (busy,) = site.status()["busy_ports"]
+    assert (busy["app"], busy["port"], f"(pid {os.getpid()})" in busy["program"]) == ("/deaf", busy_port, True)
+    assert busy["program"] in site.states("/deaf")[f"http://127.0.0.1:{busy_port}"]
 
     with ThreadPoolExecutor() as pool:
         slow = pool.submit(site.get, "shop.example", "/slow")
@@ -209,7 +222,7 @@ def test_labels_work_and_bad_ones_harm_only_their_app(site):
     problems = "\n".join(site.status()["problems"])
     assert "/bad: port 0 is not served: HAPROXY_0_VHOST must be" in problems
     assert "/pod: its HAPROXY_ labels are ignored" in problems
-    assert "is not served: another program listens there" in problems
+    assert f"/busy: port {site.busy.getsockname()[1]} is in use by" in problems
     assert "/shop/web: HAPROXY_0_BACKEND_HEAD is not supported" in problems
     with pytest.raises(urllib.error.HTTPError) as refusal:
         site.deploy("/other", "", SHOP)

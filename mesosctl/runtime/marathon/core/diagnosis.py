@@ -224,9 +224,9 @@ class Diagnoser:
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
-        secret = self._launcher.secret_problem(self._definition(queued[0])) if queued else None
+        refusal = self._refusal_to_launch(self._definition(queued[0])) if queued else None
         is_merely_starting = idle is None or (connected and not declined and idle < OFFER_SECONDS)
-        if is_merely_starting and not secret:
+        if is_merely_starting and not refusal:
             queued = []
         if not queued and not lost:
             return None
@@ -234,8 +234,8 @@ class Diagnoser:
         hosts = _hosts(bound)
         if not connected:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
-        elif secret:
-            blocked, hosts = Obstacle("secret", secret), ()
+        elif refusal:
+            blocked, hosts = refusal, ()
         elif bound:
             blocked = _absent_agents(bound[0], hosts)
         elif declined:
@@ -254,6 +254,14 @@ class Diagnoser:
             shortages=blocked.shortages,
         )
         return _Unplaced(blocked, details)
+
+    def _refusal_to_launch(self, spec: RunSpec) -> Obstacle | None:
+        """Why Marathon itself launches nothing, whatever the agents offer."""
+        if reason := self._launcher.set_aside_reason(spec):
+            return Obstacle("set-aside", reason)
+        if problem := self._launcher.secret_problem(spec):
+            return Obstacle("secret", problem)
+        return None
 
     def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:
         running = (instance for instance in active if instance.condition is Condition.RUNNING)
