@@ -31,6 +31,10 @@ class BusyPort:
     port: int
     program: str
 
+    @property
+    def description(self) -> str:
+        return printable(f"{self.program} listens at port {self.port}, and gets the clients of {self.app}")
+
 
 @frozen(kw_only=True)
 class IngressState:
@@ -59,6 +63,7 @@ class Ingresses:
     apps: int = 0
     tasks: int = 0
     trouble: str = ""
+    """That of the first host which has one."""
     problems: tuple[str, ...] = ()
     acme_names: int = 0
     """How many host names need a certificate from ACME."""
@@ -110,7 +115,7 @@ def failures(state: IngressState) -> Iterator[HostFailure]:
     for busy in state.busy_ports[:_SHOWN_PROBLEMS]:
         yield HostFailure(
             cause=PORT_IN_USE,
-            message=printable(f"{busy.program} listens at port {busy.port}, and gets the clients of {busy.app}"),
+            message=busy.description,
             fix="stop that program, and the ingress takes the port within a second; or give the app another port",
         )
     yield from acme.failures(state.acme)
@@ -123,16 +128,23 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
     standings = {name: status.standings.get(Role.INGRESS) for name, status in statuses.items()}
     serving = {name: state for name, state in standings.items() if isinstance(state, IngressState) and state.serving}
     certificates = [each for state in serving.values() for each in state.acme]
+    troubles = (f"{name}: {trouble}" for name, state in serving.items() if (trouble := _trouble(state)))
     return Ingresses(
         missing=tuple(name for name in statuses if name not in serving),
         addresses=tuple(address(cluster, cluster.host(name)) for name in serving),
         apps=max((state.apps for state in serving.values()), default=0),
         tasks=max((state.tasks for state in serving.values()), default=0),
-        trouble=next((f"{name}: {state.trouble}" for name, state in serving.items() if state.trouble), ""),
+        trouble=next(troubles, ""),
         problems=tuple(dict.fromkeys(problem for state in serving.values() for problem in state.problems)),
         acme_names=len({each.name for each in certificates}),
         acme_missing=tuple(sorted({each.name for each in certificates if not each.is_valid})),
     )
+
+
+def _trouble(state: IngressState) -> str:
+    if state.trouble or not state.busy_ports:
+        return state.trouble
+    return state.busy_ports[0].description
 
 
 def address(cluster: Cluster, host: Host) -> str:
