@@ -120,7 +120,7 @@ def test_an_app_is_made_by_the_form_with_errors_at_their_fields(page: Page, mara
     at(page, "/healthChecks(0)/protocol").get_by_role("combobox").select_option("TCP")
     at(page, "/healthChecks(0)/portIndex").get_by_role("spinbutton").fill("7")
     at(page, "/healthChecks(0)/intervalSeconds").get_by_role("spinbutton").fill("1")
-    button(dialog(page), "Create").click()
+    button(dialog(page), "Review").click()
     expect(at(page, "/id")).to_contain_text("lower-case")
     expect(at(page, "/mem")).to_contain_text("must be at least 0")
     expect(at(page, "/healthChecks(0)")).to_contain_text("port indices")
@@ -136,6 +136,7 @@ def test_an_app_is_made_by_the_form_with_errors_at_their_fields(page: Page, mara
     button(dialog(page), "Add constraint").click()
     at(page, "/constraints(0)/0").get_by_role("textbox").fill("")
     at(page, "/constraints(0)/0").get_by_role("textbox").fill("hostname")
+    button(dialog(page), "Review").click()
     button(dialog(page), "Create").click()
     expect(page.get_by_role("heading", name="/made", level=2)).to_be_visible()
     expect(page.locator("tbody tr")).to_contain_text(["running"])
@@ -153,15 +154,15 @@ def test_form_and_json_are_in_step(page: Page, marathon: Marathon) -> None:
     expect(text).to_have_value(re.compile('"id": "/both"'))
     text.fill('{"id": "/both", ')
     expect(dialog(page)).to_contain_text("Invalid JSON.")
-    expect(button(dialog(page), "Create")).to_be_disabled()
+    expect(button(dialog(page), "Review")).to_be_disabled()
     dialog(page).get_by_role("tab", name="Form").click()
     expect(text).to_be_focused()
     text.fill(
         '{"id": "/both", "cmd": "exec sleep 99", "mem": "much", "user": "nobody", "container": {"type": "DOCKER",'
         ' "docker": {"image": "nginx", "network": "BRIDGE", "portMappings": [{"containerPort": 80, "hostPort": 0}]}}}'
     )
-    button(dialog(page), "Create").click()
-    expect(dialog(page).get_by_role("listitem")).to_contain_text(["/mem: must be a number"])
+    button(dialog(page), "Review").click()
+    expect(dialog(page).get_by_role("listitem")).to_contain_text([re.compile("/mem: .*must be a number")])
     dialog(page).get_by_role("tab", name="Form").click()
     expect(at(page, "/mem")).to_contain_text("must be a number")
     expect(at(page, "/container/docker/image").get_by_role("textbox")).to_have_value("nginx")
@@ -175,6 +176,7 @@ def test_form_and_json_are_in_step(page: Page, marathon: Marathon) -> None:
     at(page, "/networks(0)/mode").get_by_role("combobox").select_option("host")
     expect(at(page, "/portDefinitions(0)")).to_be_visible()
     at(page, "/instances").get_by_role("spinbutton").fill("0")
+    button(dialog(page), "Review").click()
     button(dialog(page), "Create").click()
     expect(page.get_by_role("heading", name="/both", level=2)).to_be_visible()
     made = marathon.get("/v2/apps/both").json["app"]
@@ -188,12 +190,15 @@ def test_a_misspelt_field_is_found_before_the_app_is_deployed(page: Page, marath
     text = dialog(page).get_by_role("textbox", name="Definition as JSON")
     definition = {"id": "/typo", "instances": 0, **SLEEP, "memory": 32, "healthChecks": [{"protocoll": "TCP"}]}
     text.fill(json.dumps({**definition, "labels": {"any": "name"}}))
-    button(dialog(page), "Create").click()
-    alert = dialog(page).get_by_role("alert")
-    expect(alert).to_contain_text("/memory (did you mean mem?)")
-    expect(alert).to_contain_text("/healthChecks(0)/protocoll (did you mean protocol?)")
-    expect(alert).not_to_contain_text("any")
+    button(dialog(page), "Review").click()
+    mistakes = dialog(page).get_by_role("region", name="Probable mistakes")
+    expect(mistakes).to_contain_text(re.compile(r"/memory .*did you mean mem\?"))
+    expect(dialog(page)).to_contain_text(re.compile(r"/healthChecks\(0\)/protocoll .*did you mean protocol\?"))
+    expect(mistakes).not_to_contain_text("/labels")
+    expect(dialog(page).get_by_role("region", name="Consequences")).to_contain_text("Created with 0 instances")
+    expect(button(dialog(page), "Create")).to_be_disabled()
     assert marathon.get("/v2/apps/typo").status == 404
+    mistakes.get_by_role("checkbox").check()
     button(dialog(page), "Create").click()
     expect(page.get_by_role("heading", name="/typo", level=2)).to_be_visible()
 
@@ -208,6 +213,7 @@ def test_an_instance_leads_to_its_port_its_sandbox_and_its_log(page: Page, marat
     row = page.locator("tbody tr")
     expect(row).to_contain_text(["healthy"])
     expect(page.get_by_role("img", name="1 healthy")).to_be_visible()
+    expect(row.locator('[data-title="Memory used"]')).to_contain_text("MiB")
     port = row.get_by_role("link", name=f"Port {task['ports'][0]} of {task['host']}")
     expect(port).to_have_attribute("href", f"http://{task['host']}:{task['ports'][0]}")
     with page.expect_popup() as opened:
@@ -412,15 +418,16 @@ def test_rolling_a_change_back_deletes_nothing(page: Page, marathon: Marathon) -
 
 
 def test_an_app_that_crashes_says_why(page: Page, marathon: Marathon) -> None:
-    post(marathon, "/bad", cmd=f"echo '{MARKUP}' >&2; exit 3", backoffSeconds=600, maxLaunchDelaySeconds=3600)
+    command = f"echo '{MARKUP}' >&2; echo 'mesos-executor: noise' >&2; echo 'FATAL: no database'; exit 3"
+    post(marathon, "/bad", cmd=command, backoffSeconds=600, maxLaunchDelaySeconds=3600)
     show(page, "/bad")
     expect(problem(page)).to_contain_text("Crashed once, exit status 3, next start in")
-    expect(problem(page).locator("pre")).to_contain_text(MARKUP)
+    expect(problem(page).locator("pre")).to_have_text([MARKUP, "FATAL: no database"])
     expect(page.locator(".title .state")).to_have_text("failing")
     button(page, "Start now").click()
     expect(page.get_by_text("Starting /bad now.")).to_be_visible()
     expect(problem(page)).to_contain_text("Crashed 2 times")
-    page.get_by_role("link", name="Full log").click()
+    page.get_by_role("link", name="Full log").first.click()
     expect(log(page)).to_contain_text(MARKUP)
     expect(page.get_by_text("This instance has ended.")).to_be_visible()
     page.get_by_role("link", name="History").click()
@@ -513,11 +520,12 @@ def test_a_pod_is_made_shown_scaled_rolled_back_and_destroyed(page: Page, marath
     button(page, "New pod").click()
     text = dialog(page).get_by_role("textbox", name="Definition as JSON")
     text.fill(json.dumps({"id": "/team/pod", "containers": [{**container, "name": "Bad name"}]}))
-    button(dialog(page), "Create").click()
+    button(dialog(page), "Review").click()
     expect(dialog(page).get_by_role("listitem")).to_contain_text(["/containers(0)/name"])
     text.fill(
         json.dumps({"id": "/team/pod", "containers": [container], "executorResources": {"cpus": 0.05, "mem": 32}})
     )
+    button(dialog(page), "Review").click()
     button(dialog(page), "Create").click()
     expect(page.get_by_text("1 of 1 running")).to_be_visible()
     row = page.locator("tbody tr", has_text="talker")
@@ -762,3 +770,41 @@ def test_job_is_run_from_the_page_and_shows_its_result_and_its_log(page: Page, m
     expect(page.get_by_text("0 succeeded, 1 failed, 0 missed")).to_be_visible()
     page.get_by_role("link", name="Logs of run").click()
     expect(page.get_by_role("region", name="Log")).to_contain_text(f"dumped {MARKUP}")
+
+
+def test_an_app_that_is_not_served_is_not_green_and_an_edit_names_the_url_that_it_loses(
+    page: Page, marathon: Marathon
+) -> None:
+    """This comes last, because Marathon remembers an ingress for minutes, and then delays its kills."""
+
+    def report_as_ingress() -> None:
+        revisions = marathon.get("/v2/ingress?after=").json["revisions"]
+        settings = {"groups": ["external"], "servicePorts": [[10000, 19999]], "revisions": revisions}
+        report = {"host": "h1", "address": "127.0.0.1", **settings}
+        assert marathon.request("POST", "/v2/ingress/reports", report).status == 204
+
+    def until_shown(locator: Locator) -> None:
+        marathon.until(lambda: report_as_ingress() or locator.count())
+
+    labels = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "shop.example", "HAPROXY_0_BACKEND_HEAD": "x"}
+    post(marathon, "/shop", portDefinitions=[HOST_PORT], labels=labels)
+    post(marathon, "/cache", portDefinitions=[HOST_PORT], labels={"HAPROXY_0_PORT": "6379"})
+    marathon.until_deployed()
+    cache = page.locator("tbody tr", has_text="cache")
+    until_shown(cache.get_by_text("unserved"))
+    expect(cache.locator(".state.good, .health .healthy")).to_have_count(0)
+    expect(page.get_by_role("region", name="Problems")).to_contain_text("port 6379 is not in ingress.service_ports")
+    expect(page.get_by_role("link", name="shop.example")).to_have_attribute("href", "http://shop.example/")
+
+    show(page, "/shop")
+    addresses = page.get_by_role("region", name="Addresses and volumes")
+    until_shown(addresses.locator("dd div", has_text="http://shop.example/ served"))
+    expect(page.get_by_role("region", name="Warnings")).to_contain_text("HAPROXY_0_BACKEND_HEAD is not supported")
+    button(page, "Edit").click()
+    dialog(page).get_by_role("tab", name="JSON").click()
+    text = dialog(page).get_by_role("textbox", name="Definition as JSON")
+    text.fill(text.input_value().replace('"external"', '"externl"'))
+    button(dialog(page), "Review the change").click()
+    expect(dialog(page).get_by_role("region", name="Probable mistakes")).to_contain_text("did you mean external?")
+    expect(dialog(page).locator(".lost").first).to_have_text("http://shop.example/ will no longer be served")
+    expect(button(dialog(page), "Deploy the change")).to_be_disabled()

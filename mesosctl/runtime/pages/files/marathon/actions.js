@@ -4,6 +4,7 @@ import { h, number } from "../ui.js";
 import { appPath, change, groupLink, linkTo, parent, podPath, read } from "./api.js";
 import { ask, show } from "./dialog.js";
 import { definition } from "./definition.js";
+import { isAccepted, judge, verdictView } from "./verdict.js";
 
 /** Waits for the request, tells the user, and shows the result. */
 async function done(app, text, request) {
@@ -114,11 +115,16 @@ export function killPod(app, id, instance) {
 const instancesOf = (spec) => spec.scaling?.instances ?? spec.instances;
 
 /** Deploys an older version, `other`, of an app or a pod with the current number of instances. */
-export function applyVersion(app, { id, kind, spec }, other, words) {
+export async function applyVersion(app, { id, kind, spec }, other, words) {
+  const wanted = { ...definition(other), ...(kind === "pod" ? { scaling: spec.scaling } : { instances: spec.instances }) };
+  // If Marathon would refuse it, the button says why.
+  const verdict = h("div", { class: "review" }, await judge({ [`${kind}s`]: [wanted] }).then(verdictView, () => null));
   const then = instancesOf(other) === instancesOf(spec) ? "" : ` That version had ${number(instancesOf(other))}.`;
   ask({
     title: `Roll back to the version of ${words}?`,
     text: `Restores the configuration of ${id} from that time. Its number of instances will stay at ${number(instancesOf(spec))}.${then}`,
+    body: verdict,
+    ready: () => isAccepted(verdict),
     label: "Roll back",
     async act(force) {
       if (kind === "pod") {

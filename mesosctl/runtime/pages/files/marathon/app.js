@@ -4,8 +4,9 @@ import { ago, facts, h, number, selected, state, table } from "../ui.js";
 import { kill } from "./actions.js";
 import { to } from "./api.js";
 import { mayChange } from "./login.js";
-import { button, crumbs, masterLink, moment, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
+import { button, crumbs, isHttpName, masterLink, moment, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
 import { loadSubject } from "./subject.js";
+import { usageColumns } from "./usage.js";
 
 /** Ids of the selected tasks, by app. */
 const marked = new Map();
@@ -30,6 +31,7 @@ export function appInstances(app, subject) {
     ["Ports", (task) => ports(shown, task)],
     ["State", (task) => state(stateOfTask(shown, task)), null, (task) => stateOfTask(shown, task)],
     ["Health", (task) => status(healthOfTask(shown, task)), null, (task) => healthOfTask(shown, task)],
+    ...usageColumns(subject, (task) => task.id),
     ["Version", (task) => h("span", { class: isCurrent(shown, task.version) ? "quiet" : null, title: moment(task.version) }, isCurrent(shown, task.version) ? "current" : "old"), null, (task) => task.version],
     ["Started", (task) => ago(seconds(task.startedAt ?? task.stagedAt)), null, (task) => task.startedAt ?? task.stagedAt],
     ["", (task) => files(subject, task)],
@@ -55,10 +57,15 @@ function healthOfTask(app, task) {
   return results.length ? "healthy" : "unknown";
 }
 
-/** Where an instance listens, as links, named as in the definition. */
+/** Whether anything in the definition says that a port speaks HTTP. */
+const speaksHttp = (app, index, name) => isHttpName(name)
+  || `HAPROXY_${index}_VHOST` in (app.labels ?? {})
+  || (app.healthChecks ?? []).some((check) => /HTTP$/.test(check.protocol) && !check.port && (check.portIndex ?? 0) === index);
+
+/** Where an instance listens, named as in the definition. */
 function ports(app, task) {
   const defined = app.container?.portMappings?.length ? app.container.portMappings : (app.portDefinitions ?? []);
-  const shown = (task.ports ?? []).map((port, index) => (port ? portLink(task.host, port, defined[index]?.name, defined[index]?.protocol) : null)).filter(Boolean);
+  const shown = (task.ports ?? []).map((port, index) => (port ? portLink(task.host, port, defined[index]?.name, speaksHttp(app, index, defined[index]?.name)) : null)).filter(Boolean);
   return shown.length ? shown : h("span", { class: "quiet" }, "–");
 }
 

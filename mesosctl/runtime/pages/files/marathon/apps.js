@@ -1,11 +1,12 @@
 // The applications and pods: problems first, then the groups as folders, or what matches the search and the filters.
 
 import { counted, h, megabytes, number, table } from "../ui.js";
+import { mainUrl, shortUrl } from "./access.js";
 import { createGroup, destroyGroup, scaleGroup } from "./actions.js";
 import { below, groupLink, linkTo, name, parent, read } from "./api.js";
 import { edit, editPod } from "./editor.js";
 import { creatableIn, mayChange } from "./login.js";
-import { button, crumbs, healthBar, healthOf, labelLinks, sentence, status, STATUSES } from "./parts.js";
+import { button, crumbs, healthBar, healthOf, labelLinks, sentence, standing, status, STATUSES } from "./parts.js";
 import { matches } from "./search.js";
 import { needs } from "./subject.js";
 
@@ -15,9 +16,9 @@ const NOTABLE = STATUSES.slice(0, STATUSES.indexOf("running"));
 
 /** The part of an app or a pod that the list shows. */
 function listed(spec, diagnosis) {
-  const { id, kind, status: now, message, instances: { desired, running, old } } = diagnosis;
+  const { id, kind, instances: { desired, running, old } } = diagnosis;
   const { cpus, mem, images } = needs(spec);
-  return { id, kind, status: now, message, desired, running: running + old, health: healthOf(diagnosis), cpus: cpus * desired, mem: mem * desired, labels: spec.labels ?? {}, images };
+  return { id, kind, ...standing(diagnosis), url: mainUrl(diagnosis), desired, running: running + old, health: healthOf(diagnosis), cpus: cpus * desired, mem: mem * desired, labels: spec.labels ?? {}, images };
 }
 
 const tree = (group) => [group, ...(group.groups ?? []).flatMap(tree)];
@@ -94,21 +95,24 @@ function totals(app, rows, chosen, label, isFiltered) {
     h("span", { class: "quiet end" }, `${number(sum(rows, (row) => row.running))} of ${counted(sum(rows, (row) => row.desired), "instance")}, ${number(sum(rows, (row) => row.cpus))} CPUs, ${megabytes(sum(rows, (row) => row.mem))}`));
 }
 
-/** A status with its cause, or how many members of a group need attention. */
-const statusCell = (row) => (row.members
-  ? h("span", {}, countsByStatus(row.members, NOTABLE).map(([each, count]) => h("span", { class: "count" }, status(each), ` ${number(count)}`)))
-  : status(row.status));
+/** A status. For a group, how many members need attention, or else how many run and are suspended. */
+function statusCell(row) {
+  if (!row.members) return status(row.status);
+  const notable = countsByStatus(row.members, NOTABLE);
+  const counts = notable.length ? notable : countsByStatus(row.members, STATUSES);
+  return h("span", {}, counts.map(([name, count]) => h("span", { class: "count" }, status(name), ` ${number(count)}`)));
+}
 
 const columns = (title) => [
   ["Name", title, "wide", (row) => row.id],
   ["Status", statusCell, "wide", gravity],
   ["Running", (row) => `${number(row.running)} of ${number(row.desired)}`, "number", (row) => row.running],
-  ["Health", (row) => healthBar(row.health), null, ({ health, desired }) => -(health.unhealthy + health.failing) || (health.healthy + health.running) / (desired || 1)],
+  ["Health", (row) => healthBar(row.health), null, ({ health, desired }) => -(health.unhealthy + health.failing + health.unserved) || (health.healthy + health.running) / (desired || 1)],
   ["CPUs", (row) => number(row.cpus), "number", (row) => row.cpus],
   ["Memory", (row) => megabytes(row.mem), "number", (row) => row.mem],
 ];
 
-const named = (row, text) => [h("a", { href: linkTo(row) }, text), row.kind === "pod" ? h("small", { class: "quiet" }, " pod") : null, labelLinks(row.labels)];
+const named = (row, text) => [h("a", { href: linkTo(row) }, text), row.kind === "pod" ? h("small", { class: "quiet" }, " pod") : null, row.url ? shortUrl(row.url) : null, labelLinks(row.labels, Boolean(row.url))];
 
 /** The matches below a group, with their path from the group and their cause. */
 function results(app, rows, group) {
@@ -119,7 +123,7 @@ function results(app, rows, group) {
 /** A group as a row, with the sums of all its members. */
 function summed(id, members) {
   const total = (fields, of) => Object.fromEntries(fields.map((field) => [field, sum(members, (each) => of(each)[field])]));
-  const health = total(["unhealthy", "failing", "healthy", "running", "old", "missing"], (each) => each.health);
+  const health = total(["unhealthy", "failing", "unserved", "healthy", "running", "old", "missing"], (each) => each.health);
   return { id, members, health, ...total(["desired", "running", "cpus", "mem"], (each) => each) };
 }
 

@@ -89,7 +89,7 @@ function worded(error) {
 }
 
 /** Asks for confirmation. With `typed`, the user has to type that text first. */
-export function ask({ title, text, label, act, kind, typed = null, body = [] }) {
+export function ask({ title, text, label, act, kind, typed = null, body = [], ready = () => true }) {
   const field = typed && h("input", { id: "typed", autocomplete: "off", spellcheck: "false", autofocus: true });
   show({
     title,
@@ -98,6 +98,6 @@ export function ask({ title, text, label, act, kind, typed = null, body = [] }) 
     kind,
     size: "small",
     body: [text ? h("p", {}, text) : null, body, field ? h("p", {}, h("label", { for: "typed" }, "To confirm, type ", h("strong", {}, typed)), field) : null],
-    ready: () => !field || field.value.trim() === typed,
+    ready: () => ready() && (!field || field.value.trim() === typed),
   });
 }

@@ -1,4 +1,5 @@
 // Create and edit an app, by the form or as JSON: two views of one definition. A pod is edited as JSON.
+// Nothing is sent before the user has seen Marathon's verdict.
 
 import { h } from "../ui.js";
 import { appPath, change, plain, podPath, read, Refused, to } from "./api.js";
@@ -6,7 +7,8 @@ import { show, STAY } from "./dialog.js";
 import { diff } from "./diff.js";
 import { place } from "./fields.js";
 import { Form } from "./form.js";
-import { definition as given, unknownNames } from "./definition.js";
+import { definition as given } from "./definition.js";
+import { isAccepted, judge, verdictView } from "./verdict.js";
 
 const TAB = "  ";
 const began = (group) => (group === "/" ? "/" : `${group}/`);
@@ -58,7 +60,6 @@ function editor(app, kind, shown, group) {
   let form = null;
   let asForm = kind.form;
   let details = [];
-  let accepted = "";
   let reviewing = false;
 
   const area = h("textarea", { class: "code", rows: 24, spellcheck: "false", autocomplete: "off", "aria-label": "Definition as JSON", input: typed });
@@ -125,8 +126,8 @@ function editor(app, kind, shown, group) {
   function wrong(error, say) {
     if (!(error instanceof Refused)) return false;
     details = error.details;
-    if (details.length) review(null);
     if (error.status === 409 && !details.length) details = [{ path: "/id", errors: [error.message] }];
+    if (details.length) review(null);
     const left = complain();
     const here = asForm ? details.length > left.length : details.length > 0;
     if (!here) return false;
@@ -136,49 +137,41 @@ function editor(app, kind, shown, group) {
     return true;
   }
 
-  /** Throws if the definition has names that Marathon ignores, such as a misspelt one. Once for the same names. */
-  function understood() {
-    const names = unknownNames(definition, kind === POD);
-    const all = names.map((each) => each.path).join();
-    if (!all || all === accepted) return;
-    accepted = all;
-    const lines = names.map((each) => `${each.path}${each.meant ? ` (did you mean ${each.meant}?)` : ""}`);
-    throw new Error(`Marathon does not know these fields and would ignore them:\n${lines.join("\n")}\nCorrect the definition, or press the button again to deploy it without them.`);
-  }
-
-  /** Shows how the definition differs from Marathon's `current` one instead of the fields; with null, the fields again. */
-  function review(current) {
-    reviewing = Boolean(current);
+  /** Shows `content` instead of the fields; with null, the fields again. */
+  function review(content) {
+    reviewing = Boolean(content);
     fields.hidden = reviewing;
     changes.hidden = back.hidden = !reviewing;
-    if (current) changes.replaceChildren(h("p", { class: "quiet" }, "From the current version (−) to yours (+)"), diff(current, definition));
-    (current ? changes : panel.querySelector("input:not(:disabled), textarea"))?.focus();
+    changes.replaceChildren(...(content ?? []));
+    (reviewing ? changes : panel.querySelector("input:not(:disabled), textarea"))?.focus();
   }
 
-  /** Whether the user has seen the differences from the current version. Throws once if someone else has changed it. */
-  async function reviewed() {
-    const current = await kind.current(shown.id);
-    if (reviewing && current.version === version) return true;
-    review(current);
-    if (current.version === version) return false;
+  /** Whether the user has seen the verdict, and the differences from the current version. Throws once if someone else has changed that. */
+  async function reviewed(id) {
+    const current = shown && (await kind.current(id));
+    const isOvertaken = Boolean(current) && current.version !== version;
+    if (reviewing && !isOvertaken) return true;
+    const verdict = await judge({ [kind.link]: [{ ...definition, id }], createOnly: !shown });
+    review([...verdictView(verdict), ...(current ? [h("p", { class: "quiet" }, "From the current version (−) to yours (+)"), diff(current, definition)] : [])]);
+    if (!isOvertaken) return false;
     version = current.version;
-    throw new Error(`Someone else changed ${shown.id} at ${new Date(version).toLocaleString()}. The differences below include overwriting their change.`);
+    throw new Error(`Someone else changed ${id} at ${new Date(version).toLocaleString()}. The differences below include overwriting their change.`);
   }
 
   async function save(force) {
     details = [];
     complain();
     const body = definition;
-    understood();
-    if (shown && !force && !(await reviewed())) return STAY;
-    if (shown) await change("PUT", kind.path(shown.id), { body, query: kind.query, force });
-    else await change("POST", kind.list, { body, force });
     const id = shown?.id ?? `/${String(body.id).replace(/^\/+|\/+$/g, "")}`;
+    if (!force && !(await reviewed(id))) return STAY;
+    if (shown) await change("PUT", kind.path(id), { body, query: kind.query, force });
+    else await change("POST", kind.list, { body, force });
     app.say(shown ? `Deploying the new version of ${id}.` : `Deploying ${id}.`);
     if (shown) await app.again();
     else location.hash = to(kind.link, id);
   }
 
+  const labels = shown ? { review: "Review the change", deploy: "Deploy the change" } : { review: "Review", deploy: "Create" };
   let opened = null;
   const fields = h("div", {}, kind.form ? h("div", { role: "tablist", class: "switch", "aria-label": "How to edit" }, tabs) : null, panel);
   const changes = h("div", { class: "review", tabindex: "-1", hidden: true });
@@ -186,13 +179,13 @@ function editor(app, kind, shown, group) {
   turn(asForm);
   opened = show({
     title: shown ? `Edit ${shown.id}` : kind.title,
-    label: () => (reviewing ? "Deploy the change" : shown ? "Review the change" : "Create"),
+    label: () => (reviewing ? labels.deploy : labels.review),
     size: "large",
     body: [fields, changes],
     extra: back,
     act: save,
     wrong,
-    ready: () => readable() && (Boolean(shown) || /[^/]$/.test(String(definition.id ?? ""))),
+    ready: () => readable() && isAccepted(changes) && (Boolean(shown) || /[^/]$/.test(String(definition.id ?? ""))),
     leave: () => (area.isConnected && unread.textContent) || text(definition) !== before ? "You have unsaved changes." : true,
   });
   panel.querySelector("input:not(:disabled), textarea")?.focus();

@@ -58,7 +58,7 @@ export class LiveApp extends App {
       return;
     }
     if (!throughAnother) this.listen();
-    if (throughAnother) this.tell("asking", "Live (via the leader)");
+    if (throughAnother) this.tell("live", "Live (via the leader)");
     else if (!this.source) this.tell("asking", `Updating every ${SECONDS.asking} s`);
   }
 

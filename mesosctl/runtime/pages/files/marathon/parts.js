@@ -3,22 +3,34 @@
 import { address, h, number } from "../ui.js";
 import { groupLink, linkTo, name } from "./api.js";
 
-/** The statuses of Marathon's diagnoses, the worst first. */
-export const STATUSES = ["failing", "unhealthy", "waiting", "deploying", "starting", "running", "suspended"];
+/** The statuses of `standing`, the worst first. */
+export const STATUSES = ["failing", "unhealthy", "unserved", "waiting", "partly served", "unconfirmed", "deploying", "starting", "running", "suspended"];
 
 const TONES = {
-  running: "good", healthy: "good", stable: "good", unhealthy: "bad", failing: "bad", stuck: "bad", delayed: "bad",
+  running: "good", served: "good", unserved: "bad", "not served": "bad", pending: "busy", healthy: "good", stable: "good", unhealthy: "bad", failing: "bad", stuck: "bad", delayed: "bad",
   deploying: "busy", starting: "busy", suspended: "off", "no checks": "off",
 };
 
 export const tone = (text) => TONES[text] ?? "wait";
 export const status = (text) => h("span", { class: `state ${tone(text)}` }, text);
 
+/** Marathon fails no release for these, because another load balancer or another URL may serve the app. */
+const DOUBTS = ["other-group", "port-in-use"];
+
+/** The status and the cause to show: those of the diagnosis, except that an app is not green if a URL is doubtful, or an ingress host silent. */
+export function standing({ status: name, message, urls = [] }) {
+  if (name !== "running") return { status: name, message };
+  const doubtful = urls.find((url) => DOUBTS.includes(url.reason));
+  if (!doubtful) return { status: urls.some((url) => url.required && url.state === "unknown" && url.hosts.length) ? "unconfirmed" : name };
+  return { status: urls.some((url) => url.state === "served") ? "partly served" : "unserved", message: [doubtful.url, doubtful.message].filter(Boolean).join(": ") };
+}
+
 /** A message of Marathon as the beginning of a sentence. */
-export const sentence = (text) => text.charAt(0).toUpperCase() + text.slice(1);
+export const sentence = (text) => (/^\w+:\/\//.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1));
 
 /** How many of a diagnosis' desired instances are in each state. "running" ones have no result of a health check. */
-export function healthOf({ instances, failing, unhealthy }) {
+export function healthOf(diagnosis) {
+  const { instances, failing, unhealthy } = diagnosis;
   let left = instances.desired;
   const take = (count) => {
     const taken = Math.min(left, Math.max(0, count));
@@ -29,6 +41,7 @@ export function healthOf({ instances, failing, unhealthy }) {
   return {
     unhealthy: take(unhealthy?.instances ?? 0),
     failing: take(failing?.instances ?? 0),
+    unserved: take(standing(diagnosis).status === "unserved" ? instances.running : 0),
     healthy: take(healthy),
     running: take(instances.running - healthy - (unhealthy?.instances ?? 0) - (failing?.instances ?? 0)),
     old: take(instances.old),
@@ -47,8 +60,8 @@ export function healthBar(health) {
   }));
 }
 
-/** Labels, each a link to all that have it. */
-export const labelLinks = (labels = {}) => Object.entries(labels).map(([key, value]) =>
+/** Labels, each a link to all that have it. Those for the ingress are left out where the URL is shown. */
+export const labelLinks = (labels = {}, hasUrl = false) => Object.entries(labels).filter(([key]) => !(hasUrl && key.startsWith("HAPROXY_"))).map(([key, value]) =>
   h("a", { class: "label", href: address("#/", { label: `${key}=${value}` }) }, value ? `${key}=${value}` : key));
 
 /** The part of an instance's id that tells it from the app's others. */
@@ -75,10 +88,13 @@ export const taskLinks = (subject, agent, executor, task) => h("span", { class: 
   h("a", { href: linkTo(subject, "logs", { instance: task }), "aria-label": `Logs of ${task}` }, "Logs"),
   masterLink(subject.info, ["agents", agent, "frameworks", subject.info.frameworkId, "executors", executor, "browse"], "Sandbox", `Sandbox of ${task}`));
 
-/** A port on a host: a link unless it is UDP only. */
-export function portLink(host, port, label, protocols = "tcp") {
+/** Whether the name of a port suggests HTTP. */
+export const isHttpName = (text) => /^(http|web|ui|api)(?!s)/.test(text ?? "");
+
+/** A port on a host: a link only if a browser can open it. */
+export function portLink(host, port, label, isHttp = isHttpName(label)) {
   const place = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  return h("span", { class: "port" }, label ? `${label} ` : null, protocols.includes("tcp") ? outward(`http://${place}`, String(port), `Port ${port} of ${host}`) : `${port}/udp`);
+  return h("span", { class: "port" }, label ? `${label} ` : null, isHttp ? outward(`http://${place}`, String(port), `Port ${port} of ${host}`) : String(port));
 }
 
 /** A link that leaves this page. */

@@ -4,6 +4,7 @@ import { ago, h, state, table } from "../ui.js";
 import { killPod } from "./actions.js";
 import { mayChange } from "./login.js";
 import { button, portLink, seconds, shortId, status, taskLinks } from "./parts.js";
+import { usageColumns } from "./usage.js";
 
 const endpoints = (instance, container) => container.endpoints.filter((each) => each.allocatedHostPort).map((each) => portLink(instance.agentHostname, each.allocatedHostPort, each.name));
 
@@ -25,6 +26,7 @@ export function podInstances(app, subject) {
     ["Container", (row) => row.container.name],
     ["State", (row) => [state(stateOf(row.container)), row.container.message ? h("small", { class: "quiet" }, ` ${row.container.message}`) : null], "wide"],
     ["Ports", (row) => endpoints(row.instance, row.container)],
+    ...usageColumns(subject, of((instance) => instance.id)),
     ["Since", (row) => ago(seconds(row.container.statusSince))],
     ["", (row) => files(subject, row)],
     ["", of((each) => (mayChange(id) ? button("Kill", `kill-${each.id}`, () => killPod(app, id, each.id), { kind: "danger", description: `Kill ${each.id}` }) : null))],

@@ -7,10 +7,12 @@ import { deploymentTools, progress } from "./deployments.js";
 import { lastChange, previousVersion } from "./history.js";
 import { mayChange } from "./login.js";
 import { printable } from "./logs.js";
-import { button, seconds, sentence, shortId, status, tone } from "./parts.js";
+import { button, seconds, sentence, shortId, standing, status, tone } from "./parts.js";
 import { obstacles } from "./queue.js";
 
 const TAIL_LINES = 10;
+const SEARCHED_BYTES = 131_072;
+const SHOWN_CHARACTERS = 8192;
 
 /** The last lines of the task that crashed last. They do not change any more, so they are read once. */
 let lastOutput = null;
@@ -18,11 +20,13 @@ let lastOutput = null;
 async function loadOutput(id, { taskId }) {
   if (lastOutput?.taskId === taskId) return lastOutput;
   try {
-    const tail = (file) => read("v2/logs", { id, instance: taskId, file, tail: TAIL_LINES, length: 16_384 });
-    let log = await tail("stderr");
-    if (!log.data.trim()) log = await tail("stdout");
-    const output = { taskId, file: log.file, text: printable(log.data).trimEnd() };
-    if (log.ended) lastOutput = output;
+    // Programs write their last words to either file.
+    const tail = (file) => read("v2/logs", { id, instance: taskId, file, tail: TAIL_LINES, executor: false, length: SEARCHED_BYTES });
+    const logs = await Promise.all(["stderr", "stdout"].map(tail));
+    const ends = logs.map((log) => ({ file: log.file, text: printable(log.data.slice(-SHOWN_CHARACTERS)).trimEnd() }));
+    const written = ends.filter((end) => end.text);
+    const output = { taskId, ends: written.length ? written : ends.slice(0, 1) };
+    if (logs[0].ended) lastOutput = output;
     return output;
   } catch (error) {
     return { error: error.message };
@@ -41,26 +45,29 @@ export async function loadEvidence({ id, diagnosis: { failing, waiting, deployin
 
 function crashOutput(subject) {
   const { diagnosis: { failing }, evidence: { output } } = subject;
-  if (output.error) return h("p", { class: "quiet" }, `${failing.error}. ${output.error}.`);
+  if (output.error) return h("p", { class: "quiet" }, `${sentence(failing.ending)}. ${output.error}.`);
   const source = [shortId(failing.instance), failing.container].filter(Boolean).join("/");
-  return h("figure", { class: "output" },
+  return output.ends.map(({ file, text }) => h("figure", { class: "output" },
     h("figcaption", {},
-      h("span", {}, `${output.file} of ${source} on ${failing.host}, `, ago(seconds(failing.at))),
-      h("a", { href: linkTo(subject, "logs", { instance: failing.taskId, file: output.file }) }, "Full log")),
-    h("pre", {}, output.text || "There is no output."));
+      h("span", {}, `${file} of ${source} on ${failing.host}, `, ago(seconds(failing.at))),
+      h("a", { href: linkTo(subject, "logs", { instance: failing.taskId, file }) }, "Full log")),
+    h("pre", {}, text || "There is no output.")));
 }
 
 function problem(app, subject) {
   const { id, diagnosis, evidence, events } = subject;
   const { failing, unhealthy } = diagnosis;
+  const { status: name, message } = standing(diagnosis);
+  const fix = diagnosis.symptoms.find((symptom) => symptom.fix)?.fix;
   const previous = previousVersion(events);
-  return h("section", { class: `card problem ${tone(diagnosis.status)}`, "aria-label": "Problem" },
+  return h("section", { class: `card problem ${tone(name)}`, "aria-label": "Problem" },
     h("div", { class: "head" },
-      h("h3", {}, sentence(diagnosis.message)),
+      h("h3", {}, sentence(message)),
       h("div", { class: "tools" },
         unhealthy ? h("a", { href: linkTo(subject, "logs", { instance: unhealthy.taskId }) }, "Logs of the unhealthy instance") : null,
         previous ? h("a", { href: linkTo(subject, "configuration", { against: previous }) }, "What changed?") : null,
         failing?.nextStartSeconds && mayChange(id) ? button("Start now", "start-now", () => resetDelay(app, id)) : null)),
+    fix ? h("p", { class: "quiet" }, `${sentence(fix)}.`) : null,
     failing ? crashOutput(subject) : null,
     obstacles(app, diagnosis, { lastUnusedOffers: evidence.offers }));
 }
@@ -79,6 +86,6 @@ function rollout(app, { diagnosis, evidence: { deployment }, events }) {
 
 /** `subject` has the `evidence` of `loadEvidence`, and its `events`. */
 export function trouble(app, subject) {
-  const cards = [subject.diagnosis.cause && problem(app, subject), subject.diagnosis.deploying && rollout(app, subject)].filter(Boolean);
+  const cards = [standing(subject.diagnosis).message && problem(app, subject), subject.diagnosis.deploying && rollout(app, subject)].filter(Boolean);
   return cards.length ? h("div", { class: "trouble" }, cards) : null;
 }
