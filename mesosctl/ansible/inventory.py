@@ -8,6 +8,7 @@ dynamic inventory" in Ansible's documentation.
 from __future__ import annotations
 
 import shlex
+from pathlib import Path
 from typing import Any
 
 from mesosctl.errors import MesosctlError
@@ -17,7 +18,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.settings.secrets import resolve
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.transport.endpoint import Endpoints, SshEndpoint, destination
+from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, destination
 from mesosctl.transport.host_keys import TrustedKeys
 
 GROUPS = {component.role: component.group for component in COMPONENTS if component.role in GIVEN_ROLES}
@@ -101,6 +102,10 @@ class AnsibleInventory:
     def _options(self, host: Host, endpoint: SshEndpoint) -> list[str]:
         """The options of ssh for a host."""
         options = self._common(host)
+        if not endpoint.identities:
+            # Naming the cluster's key turns OpenSSH's default keys off, and a new host accepts only those.
+            keys = (Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS)
+            options += [word for key in keys if key.exists() for word in ("-o", f'IdentityFile="{key}"')]
         if endpoint.jump:
             options += ["-o", f"ProxyCommand={self._forward(host, endpoint.jump)}"]
         elif host.ssh.jump:

@@ -16,6 +16,9 @@ from mesosctl.model import Cluster, Host, Secret, Ssh
 from mesosctl.model.once import once_per_cluster
 from mesosctl.transport.ssh_config import Settings, SshConfiguration
 
+DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
+"""The files in ~/.ssh that are tried if neither the inventory nor ssh_config names a key."""
+
 
 @frozen()
 class SshIdentity:

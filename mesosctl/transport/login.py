@@ -32,7 +32,7 @@ from paramiko.pkey import PublicBlob
 from mesosctl.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
-from mesosctl.transport.endpoint import SshEndpoint, SshIdentity
+from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
 from mesosctl.transport.session import SshProtocol
 from mesosctl.transport.ssh_config import NO_AGENT
@@ -47,7 +47,6 @@ OTHER_USER = (
     "correct ssh.key or ssh.password in the inventory; `mesosctl keys push` installs a key. If the host forbids root "
     "logins (PermitRootLogin), set ssh.user to another user, and ssh.sudo: true"
 )
-DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")
 
 
 class LockedKey(Exception):

@@ -73,6 +73,14 @@ def test_groups_and_hosts(inventory: Path, tmp_path: Path) -> None:
     assert found["_meta"]["hostvars"]["a1"]["ansible_ssh_private_key_file"] == str(tmp_path / "key")
 
 
+def test_a_host_without_a_key_of_its_own_is_offered_the_users_default_key(inventory: Path) -> None:
+    key = Path("~/.ssh/id_ed25519").expanduser()
+    key.parent.mkdir(exist_ok=True)
+    key.touch()
+    hosts = listed(inventory, "--list")["_meta"]["hostvars"]
+    assert [name for name in hosts if str(key) in hosts[name]["ansible_ssh_common_args"]] == ["m1"]
+
+
 def test_a_password_in_the_inventory_is_not_shown(inventory: Path) -> None:
     inventory.write_text(INVENTORY.replace("env:LOGIN", "plain"))
     done = CliRunner().invoke(root, ["inventory", "--ansible", str(inventory)], standalone_mode=False)
