@@ -54,6 +54,7 @@ class Replace(Operation[Succession, Outcome]):
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
             joined.survey([], [new])
+            joined = joined.settled()
         joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
@@ -68,6 +69,7 @@ class Replace(Operation[Succession, Outcome]):
         store(joined.cluster, plan.host_keys)
         # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
         joined.survey([plan.new])
+        joined = joined.settled()
         if plan.host_keys:
             joined.execute(workflow.steps_for(joined.limit), PLAN)
         if plan.departure.force:

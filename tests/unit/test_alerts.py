@@ -142,7 +142,7 @@ def test_unprotected_alertmanager_listens_on_loopback_and_still_needs_a_login(tm
         ({"webhooks": ["https://a.example.com:99999/s3cret"]}, "`webhooks[0]` is not an http or https URL"),
         ({"webhooks": ["https://a.example.com/s3cret%"]}, "`webhooks[0]` is not an http or https URL"),
         ({"webhooks": ["env:HOOK"]}, "the value of env:HOOK is not an http or https URL"),
-        ({"webhooks": "https://a.example.com/s3cret"}, "`webhooks` is a single value"),
+        ({"webhooks": {"url": "https://a.example.com/s3cret"}}, "`webhooks` is a mapping"),
         ({"webhook": ["https://a.example.com/s3cret"]}, "unknown key `webhook`"),
         ({"mail": MAIL | {"server": "smtp.example.com"}}, "the mail server has no port"),
         ({"mail": MAIL | {"to": ["{{ .x }}@example.com"]}}, "is not a mail address"),

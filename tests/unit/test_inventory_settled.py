@@ -252,3 +252,16 @@ def test_proxy_set_writes_its_url_into_the_inventory(mesosctl, hosts, monkeypatc
     assert FILE.read_text().endswith("192.0.2.22]\nproxy: http://proxy.example.com:3128/\n")
     assert set(hosts.written) == {"192.0.2.21"}
     mesosctl("proxy set inventory.yaml --dry-run --limit 192.0.2.21")
+
+
+def test_a_lost_server_is_replaced_by_a_host_that_cannot_have_names(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr("mesosctl.operations.replace.scan", lambda *_: [])
+    monkeypatch.setattr("mesosctl.operations.replace.quorum_without", lambda name: lambda context: None)
+    monkeypatch.setattr("mesosctl.operations.remove.mark_gone", lambda *_: None)
+    FILE.write_text(LISTS.replace("192.0.2.21", "192.0.2.13"))
+    mesosctl("bootstrap -y")
+    hosts["192.0.2.9"].facts = replace(assumed("debian"), os_id="debian", os_version="11")
+    assert "192.0.2.9 will join as server 4" in mesosctl("replace 192.0.2.13 192.0.2.9 --force -y").out
+    cluster = load_inventory(FILE)
+    assert ids(cluster) == {9: 4, 11: 1, 12: 2, 22: None}
+    assert [host.name for host in cluster.with_role(Role.NAMES)] == ["192.0.2.22"]
