@@ -74,11 +74,11 @@ class InvalidJson(ModelError):
 
     def __init__(self, *details: Violation) -> None:
         super().__init__("; ".join(f"{detail.path}: {detail.text}" for detail in details))
-        self.violations = self.details = details
+        self.violations = details
 
     def body(self) -> dict[str, object]:
         """The answer in Marathon's JSON."""
-        return {"message": "Invalid JSON", "details": _details(self.details)}
+        return {"message": "Invalid JSON", "details": _details(self.violations)}
 
 
 def _details(violations: tuple[Violation, ...]) -> list[dict[str, object]]:

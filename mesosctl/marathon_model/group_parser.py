@@ -172,7 +172,7 @@ def _all(
         except ValidationError as error:
             wrong.extend(_inside(violation, f"{path}({i})") for violation in error.violations)
         except InvalidJson as error:
-            unreadable.extend(_inside(detail, f"{path}({i})") for detail in error.details)
+            unreadable.extend(_inside(detail, f"{path}({i})") for detail in error.violations)
     if unreadable:
         raise InvalidJson(*unreadable)
     return made
@@ -183,7 +183,7 @@ def _strange(id: str, group: Group) -> Violation:
 
 
 def _inside(violation: Violation, path: str) -> Violation:
-    return Violation(path if violation.path == "/" else path + violation.path, violation.message)
+    return _replace(violation, path=path if violation.path == "/" else path + violation.path)
 
 
 def parse_pod(raw: object, *, base: str = ROOT, network_name: str | None = None, old: Pod | None = None) -> Pod:

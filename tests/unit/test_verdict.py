@@ -181,6 +181,18 @@ def test_the_unknown_field_behind_a_refusal_is_named_too() -> None:
     assert [mistake.suggestion for mistake in verdict.mistakes] == ["container.docker.image"]
 
 
+def test_the_apps_in_a_group_are_judged_like_single_ones() -> None:
+    def verdict(**fields: object) -> Verdict:
+        return preview(Change(groups=({"id": "/shop", "mem": 64, "apps": [app("a", **fields)]},)), [], Setup())
+
+    assert [(mistake.id, mistake.field) for mistake in verdict(replicas=2).mistakes] == [
+        ("/shop", "/mem"),
+        ("/shop/a", "/replicas"),
+    ]
+    (refusal,) = verdict(instances=10**6).refusals
+    assert (refusal.code, refusal.field) == ("over-limit", "/apps(0)/instances")
+
+
 def test_apaches_marathon_decides_itself_what_it_refuses() -> None:
     external = {"containerPath": "/a", "mode": "RW", "external": {"name": "a"}}
     verdict = preview(Change(apps=(web({"volumes": [external]}, replicas=2), labelled(HAPROXY_0_BALANCE="uri"))), [])

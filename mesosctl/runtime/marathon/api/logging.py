@@ -28,7 +28,7 @@ _NAMES = {level: name.upper() for name, level in _LEVELS.items()} | {logging.CRI
 log = logging.getLogger(__name__)
 
 
-class Change(msgspec.Struct, frozen=True, omit_defaults=True):
+class LevelChange(msgspec.Struct, frozen=True, omit_defaults=True):
     """A change of a level, as clients send it."""
 
     logger: str
@@ -51,7 +51,7 @@ class Logging:
         return answer(request, {name: _level(_logger(name)) for name in (ROOT, *names)})
 
     async def change(self, request: web.Request) -> web.Response:
-        change = read(await body(request), Change)
+        change = read(await body(request), LevelChange)
         if not change.logger:
             raise ValidationError(Violation("/logger", "must not be empty"))
         logger = _logger(change.logger)
