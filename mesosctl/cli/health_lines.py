@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 import click
 
-from mesosctl.app_diagnosis import TROUBLED
 from mesosctl.inspection.status import ClusterStatus
+from mesosctl.marathon_model.answers.diagnosis import TROUBLED
 from mesosctl.model import Cluster
 from mesosctl.text import host_list
 

@@ -1,0 +1,44 @@
+"""What `status` and `doctor` make of the reports of ingress hosts and of the names service."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.tasks.ingress import component as ingress
+from mesosctl.tasks.names import component as names
+from mesosctl.tasks.status import HostStatus
+
+ROLES = frozenset({Role.INGRESS, Role.AGENT})
+HOSTS = tuple(Host(name=f"h{number}", address=f"192.0.2.{number}", roles=ROLES, with_names=True) for number in (1, 2))
+CLUSTER = Cluster(name="c", hosts=HOSTS, path=Path("inventory.yaml"), state_dir=Path("state"))
+
+
+def printed(key, **fields):
+    values = PrintedValues("N")
+    report = {"apps": 1, "tasks": 1, "vips": 0, "trouble": "", "problems": [], **fields}
+    values.line(f"N {key} {json.dumps(report)}")
+    return values
+
+
+def statuses(role, *standings):
+    pairs = zip(HOSTS, standings, strict=True)
+    return [HostStatus(host=host.name, standings={role: standing}) for host, standing in pairs]
+
+
+def test_a_service_port_in_use_is_a_fault_of_its_host():
+    busy = ingress.read(printed("ingress", busy_ports=[{"app": "/web", "port": 10001, "program": "nginx (pid 7)"}]))
+    health = ingress.judge(CLUSTER, statuses(Role.INGRESS, ingress.read(printed("ingress")), busy))
+    assert not health.healthy
+    assert health.trouble == "h2: nginx (pid 7) listens at port 10001, and gets the clients of /web"
+    assert [failure.cause for failure in ingress.failures(busy)] == ["service-port-in-use"]
+
+
+def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_says():
+    waiting = names.read(printed("names", trouble="no answer yet", trouble_code="marathon"))
+    full = names.read(printed("names", trouble="cannot write to /srv/Marathon", trouble_code="disk"))
+    assert names.judge(CLUSTER, statuses(Role.NAMES, waiting, waiting)).only_lacks_marathon
+    health = names.judge(CLUSTER, statuses(Role.NAMES, waiting, full))
+    assert (health.only_lacks_marathon, health.trouble) == (False, "h2: cannot write to /srv/Marathon")
