@@ -28,6 +28,7 @@ from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
+from mesosctl.tasks.ingress.component import PORT_IN_USE
 from mesosctl.tasks.mesos.agent import NOT_MOUNTED
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
@@ -49,6 +50,7 @@ PROBLEMS = {
     NOT_MOUNTED: "a disk is not mounted",
     PYTHON_REPLACED: "Python was replaced",
     NO_SESSION: "ZooKeeper opens no sessions",
+    PORT_IN_USE: "another program has a service port",
     UNDELIVERED: "alerts do not arrive",
 }
 PORT_TAKEN = ("address already in use", "another program listens")

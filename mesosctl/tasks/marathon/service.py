@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 
-from mesosctl.app_diagnosis import TROUBLED
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource, Service
@@ -55,8 +54,9 @@ def metrics(cluster: Cluster, host: Host) -> str:
 
 
 def troubled(cluster: Cluster, host: Host) -> str:
-    """A sh command that prints the diagnoses of the apps and pods that are failing, waiting or unhealthy."""
-    return _get(cluster, host, f"/v2/diagnoses?{'&'.join(f'status={status}' for status in TROUBLED)}")
+    """A sh command that prints the diagnoses of the apps and pods that are in trouble."""
+    before_0_4 = "status=failing&status=waiting&status=unhealthy"  # those releases ignore `troubled`
+    return _get(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
 
 def set_aside_items(cluster: Cluster, host: Host) -> str:
