@@ -14,10 +14,10 @@ from mesosctl.cli.connection import connection_options
 from mesosctl.cli.layout import say
 from mesosctl.cli.output import secrets as views
 from mesosctl.cli.output.operation import perform
-from mesosctl.clients.secrets import SecretClient
 from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.secrets import list_secrets
 from mesosctl.operations.apps.secrets import RemoveSecret, RollBackSecret, SetSecret
 
 
@@ -72,7 +72,7 @@ def _prompt(name: str) -> str:
 @connection_options
 def list_(connection: ClusterConnection) -> ExitCode:
     """List the secrets, and the apps that use them. Exits with 1 if Marathon cannot decrypt one."""
-    secrets = list(SecretClient(connection.marathon).secrets().values())
+    secrets = list_secrets(connection)
     outcome.note(cluster=connection.name, secrets=[views.secret_document(secret) for secret in secrets])
     views.show_secrets(secrets, connection.name)
     return ExitCode.FAILED if any(secret.problem for secret in secrets) else ExitCode.OK

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import signal
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from functools import partial
 
 import click
@@ -13,12 +13,10 @@ from mesosctl.cli.common import dry_run_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
 from mesosctl.cli.output.operation import perform
-from mesosctl.clients.jobs import JobClient
 from mesosctl.definitions.jobs import job_id
-from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.inspection.apps.job_output import RunOutput
-from mesosctl.inspection.apps.job_runs import run_with_output
+from mesosctl.inspection.apps.job_runs import copy_output
 from mesosctl.operations.apps.job_run import OneOffTask, RunJob
 
 _CPUS, _MEM = 0.1, 128.0
@@ -92,14 +90,8 @@ def logs(id: str, run_id: str | None, follow: bool, lines: int | None, connectio
 
     Its standard output goes to standard output, its standard error to standard error.
     """
-    jobs, id = JobClient(connection.marathon), job_id(id)
-    run = run_with_output(jobs.job(id, "activeRuns", "history"), run_id, may_wait=follow)
-    if run is None or run.id is None:
-        what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"
-        raise MesosctlError(what, fix=f"see: {connection.command(f'history {id}', 'job')}")
-    output = RunOutput(jobs, id, write_output, partial(show_remark, id), lines)
-    if follow:
-        with suppress(KeyboardInterrupt):
-            output.follow(run.id)
-    else:
-        output.copy(run.tasks[-1])
+    id = job_id(id)
+    with suppress(KeyboardInterrupt) if follow else nullcontext():
+        copy_output(
+            connection, id, run_id, follow=follow, lines=lines, write=write_output, tell=partial(show_remark, id)
+        )

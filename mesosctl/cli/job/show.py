@@ -8,9 +8,9 @@ from mesosctl.cli.common import output_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output import render
 from mesosctl.cli.output.job_runs import history_document, jobs_document, show_history, show_jobs
-from mesosctl.clients.jobs import JobClient
 from mesosctl.definitions.jobs import job_id
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.job_runs import job_with_runs, list_jobs
 
 
 @click.command("list")
@@ -18,7 +18,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 @connection_options
 def list_(output: str, connection: ClusterConnection) -> None:
     """List the jobs with their next run and their last result."""
-    jobs = JobClient(connection.marathon).jobs("schedules", "activeRuns", "history")
+    jobs = list_jobs(connection)
     render(jobs, output, text=show_jobs, document=jobs_document)
 
 
@@ -28,5 +28,5 @@ def list_(output: str, connection: ClusterConnection) -> None:
 @connection_options
 def history(id: str, output: str, connection: ClusterConnection) -> None:
     """Show a job's active runs, and its last ten successful, failed and missed ones, the oldest first."""
-    job = JobClient(connection.marathon).job(job_id(id), "activeRuns", "history")
+    job = job_with_runs(connection, job_id(id))
     render(job, output, text=show_history, document=history_document)

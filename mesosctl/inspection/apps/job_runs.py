@@ -1,9 +1,15 @@
-"""The runs of a job as one list: active, finished and missed."""
+"""Jobs, and the runs of each as one list: active, finished and missed."""
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 import msgspec
 
+from mesosctl.clients.jobs import JobClient
+from mesosctl.errors import MesosctlError
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.job_output import RunOutput, Write
 from mesosctl.marathon_model.answers.jobs import FinishedRun, JobStatus, MissedTimes, RunHistory, RunState, RunStatus
 
 
@@ -24,6 +30,38 @@ class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     @property
     def has_ended(self) -> bool:
         return self.finished_at is not None or self.status == RunState.MISSED
+
+
+def list_jobs(connection: ClusterConnection) -> list[JobStatus]:
+    return JobClient(connection.marathon).jobs("schedules", "activeRuns", "history")
+
+
+def job_with_runs(connection: ClusterConnection, id: str) -> JobStatus:
+    """Raises NotFound."""
+    return JobClient(connection.marathon).job(id, "activeRuns", "history")
+
+
+def copy_output(
+    connection: ClusterConnection,
+    id: str,
+    run_id: str | None,
+    *,
+    follow: bool,
+    lines: int | None,
+    write: Write,
+    tell: Callable[[str], None],
+) -> None:
+    """Pass on the output of a run, by default of the last one that has any. Raises MesosctlError."""
+    runs = (run for run in reversed(runs_of(job_with_runs(connection, id))) if run_id in (None, run.id))
+    run = next((run for run in runs if run.tasks or (follow and not run.has_ended)), None)
+    if run is None or run.id is None:
+        what = f"{id} has no output for run {run_id}" if run_id else f"{id} has no output yet: no run has been launched"
+        raise MesosctlError(what, fix=f"see: {connection.command(f'history {id}', 'job')}")
+    output = RunOutput(JobClient(connection.marathon), id, write, tell, lines)
+    if follow:
+        output.follow(run.id)
+    else:
+        output.copy(run.tasks[-1])
 
 
 def runs_of(job: JobStatus) -> list[ListedRun]:
@@ -48,12 +86,6 @@ def trouble(job: JobStatus) -> str:
         return job.active_runs[0].message
     last = last_result(job)
     return last.message if last and last.status != RunState.SUCCESS else ""
-
-
-def run_with_output(job: JobStatus, run_id: str | None, *, may_wait: bool) -> ListedRun | None:
-    """The run with this id, or the last one, if it has had a task. With `may_wait`, also if it is yet to get one."""
-    runs = (run for run in reversed(runs_of(job)) if run_id in (None, run.id))
-    return next((run for run in runs if run.tasks or (may_wait and not run.has_ended)), None)
 
 
 def _active(run: RunStatus) -> ListedRun:

@@ -1,4 +1,4 @@
-"""Which apps still run with an old value of a secret."""
+"""The secrets that a login may use, and which apps still run with an old value of a secret."""
 
 from __future__ import annotations
 
@@ -7,8 +7,14 @@ from collections.abc import Collection
 from mesosctl.clients.errors import MarathonError, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.secrets import SecretClient
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.marathon_model import RunSpec, Violation, secret_sources
 from mesosctl.marathon_model.answers.secrets import SecretStatus
+
+
+def list_secrets(connection: ClusterConnection) -> list[SecretStatus]:
+    """Raises MarathonError if this Marathon has no secrets, or the login may not list them."""
+    return list(SecretClient(connection.marathon).secrets().values())
 
 
 def visible_secrets(marathon: MarathonClient) -> tuple[SecretStatus, ...]:
