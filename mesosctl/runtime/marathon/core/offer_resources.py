@@ -11,7 +11,9 @@ docs/persistent-volumes.md.
 from __future__ import annotations
 
 import uuid
+from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import accumulate
 from random import Random
 from typing import NamedTuple
 
@@ -127,29 +129,26 @@ class ResourcePool:
         fixed = [port for port in asked if port]
         if len(set(fixed)) < len(fixed):
             return None
-        parts = list(self._parts)
-        used: dict[int, list[int]] = {}
-        order = self._of("ports", roles)
-        if len(asked) > sum(len(left) for index in order if isinstance(left := parts[index].left, Ranges)):
+        free = {
+            index: left for index in self._of("ports", roles) if isinstance(left := self._parts[index].left, Ranges)
+        }
+        if len(asked) > sum(map(len, free.values())):
             return None
-        for port in fixed:
-            if not _take(parts, order, port, used):
-                return None
-        numbers = []
-        for port in asked:
-            if not port:
-                found = _any_port(parts, order, random)
-                if found is None:
-                    return None
-                _take(parts, order, found, used)
-                port = found
-            numbers.append(port)
-        taken = [
-            _replace(parts[index].resource, ranges=_ranges(Ranges.of((port, port) for port in ports)))
-            for index, ports in used.items()
-        ]
+        missing, chosen = _as_ranges(fixed), list[int]()
+        parts, taken = list(self._parts), []
+        for index, before in free.items():
+            left, missing = before - missing, missing - before
+            random_ports = _random_ports(left, len(asked) - len(fixed) - len(chosen), random)
+            chosen += random_ports
+            left -= _as_ranges(random_ports)
+            parts[index] = parts[index]._replace(left=left)
+            if used := before - left:
+                taken.append(_replace(parts[index].resource, ranges=_ranges(used)))
+        if missing:
+            return None
         self._parts = [part for part in parts if part.left]
-        return numbers, taken
+        unassigned = iter(chosen)
+        return [port or next(unassigned) for port in asked], taken
 
     def _of(self, name: str, roles: Collection[str]) -> list[int]:
         """The indices of the parts with this name that these roles may use."""
@@ -194,34 +193,18 @@ def _ranges(ranges: Ranges) -> Value.Ranges:
     return Value.Ranges(tuple(Value.Range(begin, end) for begin, end in ranges.bounds))
 
 
-def _take(parts: list[_Part], order: list[int], port: int, used: dict[int, list[int]]) -> bool:
-    one = Ranges(((port, port),))
-    for index in order:
-        part = parts[index]
-        assert isinstance(part.left, Ranges)
-        if part.left >= one:
-            parts[index] = part._replace(left=part.left - one)
-            used.setdefault(index, []).append(port)
-            return True
-    return False
+def _as_ranges(ports: Iterable[int]) -> Ranges:
+    return Ranges.of((port, port) for port in ports)
 
 
-def _any_port(parts: list[_Part], order: list[int], random: Random) -> int | None:
-    """A random port, so that one that was just freed is seldom used next."""
-    for index in order:
-        left = parts[index].left
-        assert isinstance(left, Ranges)
-        if left:
-            return next(_nth(left, random.randrange(len(left))))
-    return None
-
-
-def _nth(ranges: Ranges, number: int) -> Iterator[int]:
-    for begin, end in ranges.bounds:
-        if number <= end - begin:
-            yield begin + number
-            return
-        number -= end - begin + 1
+def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
+    """Up to `count` of them. They are random, so that one that was just freed is seldom used next."""
+    ends = list(accumulate(end - begin + 1 for begin, end in free.bounds))
+    ports = []
+    for position in random.sample(range(len(free)), min(count, len(free))):
+        index = bisect_right(ends, position)
+        ports.append(free.bounds[index][1] - (ends[index] - 1 - position))
+    return ports
 
 
 # Reservations and persistent volumes.
