@@ -96,8 +96,12 @@ class Api:
             probes, self.effects.probes = self.effects.probes, []
             for probe in probes:
                 self.context.marathon.probed(probe, ProbeResult(connected=True, status=200))
+            # On a busy machine a turn seems long, and the reconciler would rest for longer than this loop waits.
+            queue = self.context.marathon._queue
+            was_behind = bool(queue._apps)
+            queue.run()
             await self.context.writer.flush()
-            idle = 0 if killed or launched or probes else idle + 1
+            idle = 0 if killed or launched or probes or was_behind else idle + 1
 
     def status(self, task_id: str, state: TaskState = TaskState.TASK_RUNNING, **more: Any) -> None:
         instance = self.context.marathon.instance_of(task_id)
