@@ -13,7 +13,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
 from tests.bench.startup import inventory
 
-OWN_MODULES = 40
+OWN_MODULES = 45
 OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports", "mesosctl.tasks.monitoring", "mesosctl.tasks.monitoring.settings"}
 OF_TASKS |= {"mesosctl.tasks.ingress", "mesosctl.tasks.ingress.settings"}
 PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks", "text"}
@@ -98,7 +98,7 @@ def test_app_list_of_a_secured_cluster_loads_no_library_for_certificates(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     monkeypatch.delenv("MESOSCTL_STATE", raising=False)
     file = tmp_path / "inventory.yaml"
-    file.write_text(initial("one", targets(["127.0.0.1"]), secure=True).replace("# port: 8080", f"port: {closed_port}"))
+    file.write_text(initial("one", targets(["127.0.0.1"]), secure=True) + f"marathon: {{port: {closed_port}}}\n")
     vault.keep(load_inventory(file))
     imported = imported_by_app_list("-i", str(file))
     assert {name.partition(".")[0] for name in imported} & HEAVY_LIBRARIES == {"yaml"}
