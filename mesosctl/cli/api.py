@@ -16,9 +16,9 @@ import click
 from mesosctl.cli.common import dry_run_option, would
 from mesosctl.cli.connection import announce, connection_options
 from mesosctl.cli.layout import say
-from mesosctl.clients.api_call import api_call
-from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.operations.apps.api_call import api_call, server_for
 from mesosctl.text import printable
 
 
@@ -54,13 +54,7 @@ def api(
       mesosctl api -X PUT /weights -d @weights.json
     """
     call = api_call(path, method, None if data is None else _body(data), headers)
-    to = to or call.server
-    if to == "master" and call.reaches_agent and connection.master_forwards_password():
-        raise RefusedError(
-            "this master has no --logins, so it would pass your password on to the agent",
-            fix="mesosctl bootstrap gives the masters of a secured cluster their logins",
-        )
-    with closing(connection.marathon.responding() if to == "marathon" else connection.mesos.leader()) as server:
+    with closing(server_for(connection, call, to)) as server:
         if dry_run:
             would(printable(f"send {call.method} {server.url}{call.target}"))
             return ExitCode.CHANGES_PENDING if call.changes else ExitCode.OK

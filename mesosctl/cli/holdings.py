@@ -6,12 +6,15 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import PurePosixPath
+from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.clients.trash import Holdings, StoredVolume
-from mesosctl.clients.volumes import Task
 from mesosctl.text import host_list, plural, printable
+
+if TYPE_CHECKING:
+    from mesosctl.clients.trash import Holdings, StoredVolume
+    from mesosctl.clients.volumes import Task
 
 
 def task_lines(tasks: Iterable[Task]) -> Iterator[str]:

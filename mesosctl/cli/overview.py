@@ -3,27 +3,25 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from dataclasses import asdict
 
 import click
 
-from mesosctl.cli.common import output_option, print_document, table
+from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.layout import say
+from mesosctl.cli.output import render
 from mesosctl.cli.output.times import age
-from mesosctl.clients.marathon import absolute
-from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.overview import (
     RESOURCES,
     AgentOverview,
-    Overview,
+    TaskListing,
     TaskOverview,
-    marathon_instances,
-    ordered,
-    selected,
+    list_nodes,
+    list_tasks,
 )
-from mesosctl.text import host_list
 
 UNKNOWN = "?"
 
@@ -45,10 +43,16 @@ def nodes(sort: str, output: str, connection: ClusterConnection) -> None:
     CPUS, MEM and DISK show what is allocated to tasks, out of what the agent offers. USED is the real use of the whole
     host, or ? if its agent does not answer.
     """
-    listed = ordered(Overview(connection.mesos, connection.cluster).nodes(), sort)
-    if output != "text":
-        print_document({"nodes": [asdict(each) for each in listed]}, output)
-    elif listed:
+    render(
+        list_nodes(connection, sort),
+        output,
+        text=_show_nodes,
+        document=lambda listed: {"nodes": list(map(asdict, listed))},
+    )
+
+
+def _show_nodes(listed: Sequence[AgentOverview]) -> None:
+    if listed:
         table([("HOST", "STATE", "TASKS", "CPUS", "USED", "MEM", "USED", "DISK", "USED"), *map(_node_row, listed)], 3)
     else:
         say("No agent is registered")
@@ -83,29 +87,25 @@ def tasks(
     CPUS, MEM and DISK show real use and allocation. Use is ? if it was not measured.
     DISK is left out if no task has any.
     """
-    overview = Overview(connection.mesos, connection.cluster)
-    if unknown := [name for name in hosts if name not in overview.hosts()]:
-        choices = host_list(sorted(overview.hosts()), 200)
-        raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)
-    instances = None
-    try:
-        instances = marathon_instances(connection.marathon) if connection.has_marathon else None
-    except MesosctlError as error:
-        say(f"mesosctl: Marathon's own health checks are left out: {str(error).splitlines()[0]}", err=True)
-    names = [absolute(id) for id in (*ids, *apps)]
-    listed = ordered(overview.measured([*selected(overview.tasks(instances), names, hosts, framework)]), sort)
-    if output != "text":
-        print_document({"tasks": [asdict(each) for each in listed]}, output)
-    elif listed:
-        rows = [("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK"), *map(_task_row, listed)]
-        has_disk = any(each.disk.allocated or each.disk.used for each in listed)
-        table([row if has_disk else row[:-1] for row in rows], 6)
-    else:
-        say("No task matches" if names or hosts or framework else "There are no tasks")
+    listing = list_tasks(connection, apps=(*ids, *apps), hosts=hosts, framework=framework, sort=sort)
+    if error := listing.marathon_error:
+        reason = ": ".join(filter(None, (error.where, error.what)))
+        say(f"mesosctl: Marathon's own health checks are left out: {reason}", err=True)
+    render(listing, output, text=_show_tasks, document=lambda listed: {"tasks": list(map(asdict, listed.tasks))})
+
+
+def _show_tasks(listing: TaskListing) -> None:
+    if not listing.tasks:
+        say("No task matches" if listing.is_filtered else "There are no tasks")
+        return
+    rows = [("APP", "TASK", "HOST", "STATE", "HEALTH", "AGE", "CPUS", "MEM", "DISK"), *map(_task_row, listing.tasks)]
+    has_disk = any(task.disk.allocated or task.disk.used for task in listing.tasks)
+    table([row if has_disk else row[:-1] for row in rows], 6)
 
 
 def _node_row(node: AgentOverview) -> tuple[str, ...]:
-    cells = [node.host, node.state + ",unlisted" * (node.in_inventory is False), str(node.tasks)]
+    state = f"{node.state},unlisted" if node.in_inventory is False else node.state
+    cells = [node.host, state, str(node.tasks)]
     for name in RESOURCES:
         amount = getattr(node, name)
         if amount.total is None:

@@ -12,9 +12,11 @@ import tty
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, suppress
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from mesosctl.clients.task_session import Input, Size, TaskSession
+if TYPE_CHECKING:
+    from mesosctl.clients.task_session import Input, Size, TaskSession
+
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
 _CHUNK_BYTES = 2**16

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from typing import TYPE_CHECKING
 
 import click
 
@@ -10,12 +11,15 @@ from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions, dry_run_option, limit_option, run_options_without, table, yes_option
 from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.holdings import deleted, described, holdings_document, span, used, volume_document, volume_line
-from mesosctl.clients.marathon import absolute
-from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.lookup import absolute
+from mesosctl.inspection.apps.volumes import volumes_of
 from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
 from mesosctl.text import plural
+
+if TYPE_CHECKING:
+    from mesosctl.clients.trash import StoredVolume
 
 host_options = run_options_without("timeout", "step_timeout", "output")
 
@@ -36,9 +40,7 @@ def volume() -> None:
 def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection) -> ExitCode:
     """List the live and trashed volumes of all apps and pods, or of APP."""
     session = host_session(connection, RunOptions(limit=limit), needs_ssh=False)
-    holdings = connection.trash().holdings(session.limit.hosts, measure=True)
-    if app:
-        holdings = [agent.of(absolute(app).__eq__) for agent in holdings]
+    holdings = volumes_of(connection, session.limit.hosts, app)
     outcome.note(cluster=session.cluster.name, **holdings_document(holdings))
     if rows := [_row(each) for agent in holdings for each in (*agent.volumes, *agent.trash)]:
         table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *rows])

@@ -161,9 +161,6 @@ class MarathonClient:
         """A part of a task's `stdout` or `stderr`: the `tail` of so many lines, or what follows an `offset`."""
         return self._get(LogPart, "/v2/logs", {"id": id, "instance": task, "file": file, **position})
 
-    def log(self, id: str, task: str, file: str, **position: int) -> Json:
-        return self._object("/v2/logs", {"id": id, "instance": task, "file": file, **position})
-
     def deployments(self) -> list[DeploymentAnswer]:
         return decoded(self._array("/v2/deployments"), list[DeploymentAnswer], self.url)
 

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
+from urllib.parse import urlencode
+
+import msgspec
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Host
@@ -18,6 +22,8 @@ ELECTION_SECONDS = 30.0
 NOT_LEADING = (307, 503)
 """Statuses of a master that knows another leader, and of one that knows none or has just been elected."""
 SCALARS = ("cpus", "mem", "disk", "gpus")
+_LISTED_AGENTS = 50
+"""More ids would make a URL too long, so then all agents are asked."""
 _NO_SECRETS = "does this machine have the cluster's passwords? mesosctl state import or recover secrets brings them"
 
 
@@ -43,6 +49,58 @@ class Agent:
     def value_of(self, name: str) -> str | None:
         """The value that a constraint's field has on this agent, None if it has no such field."""
         return self.hostname if name in ("hostname", "@hostname") else self.attributes.get(name)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgentRoster:
+    """All agents that the master knows."""
+
+    registered: Sequence[Agent]
+    recovering: Sequence[Agent]
+    """They have not registered again since the last election."""
+    unreachable: Sequence[Agent]
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MasterTask:
+    """A task as the leading master reports it."""
+
+    id: str
+    name: str
+    state: str
+    framework: str
+    """Its name, or else its id."""
+    framework_id: str
+    agent_id: str
+    executor_id: str
+    nested_container: str | None
+    """The id of its own container, if its executor runs several."""
+    healthy: bool | None
+    started: float | None
+    resources: Mapping[str, float]
+
+
+class HostAmount(msgspec.Struct, frozen=True):
+    used: float | None = None
+    total: float | None = None
+
+
+class ContainerUse(msgspec.Struct, frozen=True):
+    framework_id: str
+    executor_id: str
+    container_id: str | None = None
+    cpus: float | None = None
+    mem_bytes: float | None = None
+    disk_bytes: float | None = None
+
+
+class AgentUse(msgspec.Struct, frozen=True):
+    """What an agent has measured."""
+
+    cpus: HostAmount = HostAmount()
+    mem_bytes: HostAmount = HostAmount()
+    disk_bytes: HostAmount = HostAmount()
+    containers: tuple[ContainerUse, ...] = ()
 
 
 class Master:
@@ -71,7 +129,41 @@ class Master:
         raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
 
     def agents(self) -> list[Agent]:
-        return [agent_from(each) for each in self.get("/slaves").get("slaves") or ()]
+        return [agent_from(each) for each in self._get("/slaves").get("slaves") or ()]
+
+    def roster(self) -> AgentRoster:
+        view = self._get("/slaves")
+        return AgentRoster(
+            registered=list(map(agent_from, view.get("slaves") or ())),
+            recovering=list(map(agent_from, view.get("recovered_slaves") or ())),
+            unreachable=list(map(agent_from, self._optional("/page/agents/unreachable") or ())),
+        )
+
+    def tasks(self) -> list[MasterTask]:
+        """Those of all frameworks, including the unreachable ones."""
+        return [
+            _task(framework, task)
+            for framework in self._get("/frameworks").get("frameworks") or ()
+            for task in (*(framework.get("tasks") or ()), *(framework.get("unreachable_tasks") or ()))
+        ]
+
+    def use(self, agent_ids: Sequence[str], *, containers: bool) -> dict[str, AgentUse]:
+        """By id, for the agents that answer. Empty from a master that does not ask them."""
+        listed = agent_ids if len(agent_ids) <= _LISTED_AGENTS else []
+        query = urlencode({"containers": str(containers).lower(), "agent_id": listed}, doseq=True)
+        answers = (self._optional(f"/page/agents/usage?{query}") if agent_ids else None) or {}
+        measured = {}
+        for id, answer in answers.items():
+            with suppress(msgspec.ValidationError):  # one agent's wrong answer must not hide the others
+                measured[id] = msgspec.convert(answer, AgentUse)
+        return measured
+
+    def has_logins(self) -> bool:
+        """Whether it checks a login itself before it passes a request on to an agent. An ACL may hide that."""
+        return "logins" in (self._optional("/flags") or {}).get("flags", {})
+
+    def forwards_to_agents(self) -> bool:
+        return self._optional("/page/agents/unreachable") is not None
 
     def agent_url(self, id: str) -> str:
         """Raises MesosctlError if the agent is not registered."""
@@ -89,7 +181,7 @@ class Master:
 
     def frameworks_by_agent(self) -> dict[str, dict[str, str]]:
         by_agent: dict[str, dict[str, str]] = {}
-        for framework in self.get("/frameworks").get("frameworks") or ():
+        for framework in self._get("/frameworks").get("frameworks") or ():
             for task in framework.get("tasks") or ():
                 by_agent.setdefault(task.get("slave_id"), {})[framework["id"]] = (
                     framework.get("name") or framework["id"]
@@ -98,7 +190,7 @@ class Master:
 
     def strangers(self) -> list[str]:
         """Names of the frameworks that are connected and have shown no credential."""
-        found = self.get("/frameworks").get("frameworks") or ()
+        found = self._get("/frameworks").get("frameworks") or ()
         return sorted(str(each.get("name")) for each in found if each.get("active") and not each.get("principal"))
 
     def deactivate(self, agent: Agent) -> None:
@@ -116,14 +208,13 @@ class Master:
 
         Returns False if the master does not know it.
         """
-        view = self.get("/slaves")
-        # Recovered agents have not registered again since the last election.
-        known = [*(view.get("slaves") or ()), *(view.get("recovered_slaves") or ())]
-        known += self.optional("/page/agents/unreachable")
-        found = [agent for each in known if is_of(agent := agent_from(each), host)]
-        for agent in found:
+        roster = self.roster()
+        agents = [
+            agent for agent in (*roster.registered, *roster.recovering, *roster.unreachable) if is_of(agent, host)
+        ]
+        for agent in agents:
             self._call("MARK_AGENT_GONE", agent)
-        return bool(found)
+        return bool(agents)
 
     def tear_down(self, framework_id: str) -> None:
         """End a framework and all its tasks. Its reservations and volumes stay."""
@@ -133,14 +224,14 @@ class Master:
     def _call(self, kind: str, agent: Agent) -> None:
         _accepted(self._ask("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}), kind)
 
-    def get(self, path: str) -> Json:
+    def _get(self, path: str) -> Json:
         found = _accepted(self._ask("GET", path), path, self._login_fix).json
         return found if isinstance(found, dict) else {}
 
-    def optional(self, path: str) -> Any:
-        """The JSON of a route that not every master has or shows; otherwise an empty tuple."""
+    def _optional(self, path: str) -> Any:
+        """The JSON of a route that not every master has or shows; otherwise None."""
         answer = self._ask("GET", path)
-        return answer.json if answer.status == 200 else ()
+        return answer.json if answer.status == 200 else None
 
     def leader(self) -> HttpServer:
         """A new client of the leader. Only the known masters are tried: a redirect could lead the login anywhere."""
@@ -208,4 +299,23 @@ def agent_from(view: Json) -> Agent:
         total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
         connected=bool(view.get("active", True)),
+    )
+
+
+def _task(framework: Json, task: Json) -> MasterTask:
+    statuses = task.get("statuses") or [{}]
+    containers = ((status.get("container_status") or {}).get("container_id") or {} for status in statuses)
+    resources = task.get("resources") or {}
+    return MasterTask(
+        id=task["id"],
+        name=task.get("name", ""),
+        state=task["state"],
+        framework=framework.get("name") or framework["id"],
+        framework_id=task["framework_id"],
+        agent_id=task["slave_id"],
+        executor_id=task.get("executor_id") or task["id"],
+        nested_container=next((container["value"] for container in containers if container.get("parent")), None),
+        healthy=statuses[-1].get("healthy"),
+        started=statuses[0].get("timestamp"),
+        resources={name: resources.get(name, 0) for name in SCALARS},
     )

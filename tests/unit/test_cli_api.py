@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from mesosctl.clients.api_call import api_call
 from mesosctl.errors import ExitCode, UsageError
+from mesosctl.operations.apps.api_call import api_call
 from tests.unit.app_server import serving
 from tests.unit.test_cli import run
 

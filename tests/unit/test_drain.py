@@ -72,7 +72,7 @@ def moves(*apps, agents=AGENTS, original=None, **more):
         (app("h1", "hostname LIKE h[12]"), 0, ""),
         (app("h1", "hostname LIKE h[19]"), 1, "LIKE"),
         (app("h1", "hostname UNLIKE h[23]"), 1, "UNLIKE"),
-        (app("h1", r"hostname LIKE \p{Alpha}1"), 0, ""),
+        (app("h1", r"hostname LIKE \p{Alpha}1"), 1, "LIKE"),
         (app("h1 h2", "hostname UNIQUE"), 0, ""),
         (app("h1 h2 h3", "hostname UNIQUE"), 1, "UNIQUE"),
         (app("h1 h1 h2 h2 h3", "hostname MAX_PER 2"), 1, "MAX_PER"),

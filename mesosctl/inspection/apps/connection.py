@@ -238,9 +238,7 @@ class ClusterConnection(ClusterApis):
 
     def master_forwards_password(self) -> bool:
         """Whether an agent would see our password in a request that the master passes on."""
-        if self._mesos_login is None:
-            return False
-        return "logins" not in dict(self.mesos.optional("/flags")).get("flags", {})  # an ACL may hide the flags
+        return self._mesos_login is not None and not self.mesos.has_logins()
 
     def agent_of(self, instance: Instance, user: str | None) -> Callable[[], HttpServer]:
         """Makes clients of an instance's agent: through the master, unless that cannot vouch for our login.
@@ -249,11 +247,7 @@ class ClusterConnection(ClusterApis):
         """
         from mesosctl.clients import endpoints
 
-        if (
-            user is None
-            and not self.master_forwards_password()
-            and self.mesos.optional("/page/agents/unreachable") != ()
-        ):
+        if user is None and not self.master_forwards_password() and self.mesos.forwards_to_agents():
             url, login = f"{self.mesos.leader().url}/page/agents/{instance.agent}", self._mesos_login
         else:
             url = self.mesos.agent_url(instance.agent)

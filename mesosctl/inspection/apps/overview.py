@@ -11,22 +11,21 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
-from urllib.parse import urlencode
 
-from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.master import Agent, Master, agent_from, is_of
+from mesosctl.clients.marathon import MarathonClient, absolute
+from mesosctl.clients.master import Agent, AgentUse, ContainerUse, HostAmount, Master, MasterTask, is_of
 from mesosctl.clients.state import Instance, states
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
+from mesosctl.text import host_list
 
-Json = dict[str, Any]
 Row = TypeVar("Row", "AgentOverview", "TaskOverview")
 RESOURCES = ("cpus", "mem", "disk")
 _MEASURED = {"cpus": ("cpus", 1), "mem": ("mem_bytes", 2**20), "disk": ("disk_bytes", 2**20)}
 """The field of an agent's `/monitor/usage` for each resource, and its unit."""
 _MARATHON_TASK = re.compile(r"([a-z0-9_.-]+)\.(?:instance-)?([0-9a-f]{8})-[0-9a-f-]{27}(?:\.(?:_app|([^.]+))|$)")
 """The app's id with underscores, the beginning of the instance's UUID, and the container of a pod."""
-_LISTED_AGENTS = 50
-"""More ids would make a URL too long, so then all agents are asked."""
 _ENDED = {f"TASK_{name}" for name in ("FINISHED", "FAILED", "KILLED", "ERROR", "LOST", "DROPPED", "GONE")}
 
 
@@ -93,23 +92,18 @@ class Overview:
     def __init__(self, master: Master, cluster: Cluster | None) -> None:
         self._master = master
         self._hosts = cluster.with_role(Role.AGENT) if cluster else None
-        agents = master.get("/slaves")
+        roster = master.roster()
         self._agents = {
-            **{each["id"]: (agent_from(each), "unreachable") for each in master.optional("/page/agents/unreachable")},
-            **{each["id"]: (agent_from(each), "recovering") for each in agents.get("recovered_slaves") or ()},
-            **{each["id"]: (agent := agent_from(each), _state(agent)) for each in agents.get("slaves") or ()},
+            **{agent.id: (agent, "unreachable") for agent in roster.unreachable},
+            **{agent.id: (agent, "recovering") for agent in roster.recovering},
+            **{agent.id: (agent, _state(agent)) for agent in roster.registered},
         }
         self._names = {id: self._name(agent) for id, (agent, _) in self._agents.items()}
-        self._tasks = [
-            (framework, task)
-            for framework in master.get("/frameworks").get("frameworks") or ()
-            for task in (*(framework.get("tasks") or ()), *(framework.get("unreachable_tasks") or ()))
-            if task["state"] not in _ENDED
-        ]
+        self._tasks = [task for task in master.tasks() if task.state not in _ENDED]
 
     def nodes(self) -> list[AgentOverview]:
-        usage = self._usage(self._agents, containers=False)
-        counts = Counter(task["slave_id"] for _, task in self._tasks)
+        usage = self._master.use(list(self._agents), containers=False)
+        counts = Counter(task.agent_id for task in self._tasks)
         registered = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
         nodes = [
             AgentOverview(
@@ -134,30 +128,29 @@ class Overview:
 
     def tasks(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
         """All tasks that have not ended, without their use. `instances`: see `marathon_instances`, None if unknown."""
-        return [self._task(framework, task, instances) for framework, task in self._tasks]
+        return [self._task(task, instances) for task in self._tasks]
 
     def measured(self, tasks: Sequence[TaskOverview]) -> list[TaskOverview]:
         """These tasks with their use. Only their agents are asked."""
+        usage = self._master.use(list({task.agent_id for task in tasks}), containers=True)
         containers = {
-            (agent, each["framework_id"], each["executor_id"], each["container_id"]): each
-            for agent, usage in self._usage({task.agent_id for task in tasks}, containers=True).items()
-            for each in (usage or {}).get("containers", ())
+            (agent_id, container.framework_id, container.executor_id, container.container_id): container
+            for agent_id, use in usage.items()
+            for container in use.containers
         }
-        keys = {(task["slave_id"], task["id"]): _container_key(task) for _, task in self._tasks}
+        keys = {
+            (task.agent_id, task.id): (task.agent_id, task.framework_id, task.executor_id, task.nested_container)
+            for task in self._tasks
+        }
         sharing = Counter(keys.values())
 
         def with_use(task: TaskOverview) -> TaskOverview:
             key = keys[task.agent_id, task.id]
-            container = containers.get(key, {}) if sharing[key] == 1 else {}
+            container = containers.get(key) if sharing[key] == 1 else None
             cpus, mem, disk = (_task_resource(getattr(task, name).allocated, name, container) for name in RESOURCES)
             return replace(task, cpus=cpus, mem=mem, disk=disk)
 
         return list(map(with_use, tasks))
-
-    def _usage(self, agents: Iterable[str], *, containers: bool) -> Json:
-        ids = list(agents)
-        query = {"containers": str(containers).lower(), "agent_id": ids if len(ids) <= _LISTED_AGENTS else []}
-        return dict(self._master.optional(f"/page/agents/usage?{urlencode(query, doseq=True)}")) if ids else {}
 
     def _name(self, agent: Agent) -> str | None:
         return next((host.name for host in self._hosts or () if is_of(agent, host)), None)
@@ -165,24 +158,54 @@ class Overview:
     def _host(self, id: str) -> str:
         return self._names.get(id) or (self._agents[id][0].hostname if id in self._agents else id)
 
-    def _task(self, framework: Json, task: Json, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
-        statuses = task.get("statuses") or [{}]
-        app, instance = (instances or {}).get(task["id"], (None, None))
-        if not app and "marathon" in framework.get("name", "") and (match := _MARATHON_TASK.match(task["id"])):
+    def _task(self, task: MasterTask, instances: Mapping[str, tuple[str, Instance]] | None) -> TaskOverview:
+        app, instance = (instances or {}).get(task.id, (None, None))
+        if not app and "marathon" in task.framework and (match := _MARATHON_TASK.match(task.id)):
             app = "/" + match[1].replace("_", "/")
-        healthy = statuses[-1].get("healthy")
         return TaskOverview(
-            task["id"],
-            task.get("name", ""),
-            app,
-            framework.get("name") or framework["id"],
-            self._host(task["slave_id"]),
-            task["slave_id"],
-            task["state"].removeprefix("TASK_").lower(),
-            instance.healthy if instance and healthy is None else healthy,  # Marathon runs some checks itself
-            statuses[0].get("timestamp"),
-            *(TaskResource((task.get("resources") or {}).get(name, 0)) for name in RESOURCES),
+            id=task.id,
+            name=task.name,
+            app=app,
+            framework=task.framework,
+            host=self._host(task.agent_id),
+            agent_id=task.agent_id,
+            state=task.state.removeprefix("TASK_").lower(),
+            # Marathon runs some checks itself.
+            healthy=instance.healthy if instance and task.healthy is None else task.healthy,
+            started=task.started,
+            cpus=TaskResource(task.resources["cpus"]),
+            mem=TaskResource(task.resources["mem"]),
+            disk=TaskResource(task.resources["disk"]),
         )
+
+
+@dataclass(frozen=True)
+class TaskListing:
+    tasks: Sequence[TaskOverview]
+    is_filtered: bool
+    marathon_error: MesosctlError | None
+    """Why the results of Marathon's own health checks are missing."""
+
+
+def list_nodes(connection: ClusterConnection, sort: str) -> list[AgentOverview]:
+    return ordered(Overview(connection.mesos, connection.cluster).nodes(), sort)
+
+
+def list_tasks(
+    connection: ClusterConnection, *, apps: Sequence[str], hosts: Sequence[str], framework: str | None, sort: str
+) -> TaskListing:
+    """Raises UsageError for a host that has no agent."""
+    overview = Overview(connection.mesos, connection.cluster)
+    if unknown := [name for name in hosts if name not in overview.hosts()]:
+        choices = host_list(sorted(overview.hosts()), 200)
+        raise UsageError(f"there is no agent on {unknown[0]}", fix=f"choose one of: {choices}" if choices else None)
+    instances, marathon_error = None, None
+    try:
+        instances = marathon_instances(connection.marathon) if connection.has_marathon else None
+    except MesosctlError as error:
+        marathon_error = error
+    chosen = list(selected(overview.tasks(instances), list(map(absolute, apps)), hosts, framework))
+    return TaskListing(ordered(overview.measured(chosen), sort), bool(apps or hosts or framework), marathon_error)
 
 
 def marathon_instances(marathon: MarathonClient) -> dict[str, tuple[str, Instance]]:
@@ -225,24 +248,19 @@ def _state(agent: Agent) -> str:
     return "ready" if agent.connected else "disconnected"
 
 
-def _container_key(task: Json) -> tuple[str, str, str, str | None]:
-    ids = ((each.get("container_status") or {}).get("container_id") or {} for each in task.get("statuses") or ())
-    nested = next((each["value"] for each in ids if each.get("parent")), None)
-    return task["slave_id"], task["framework_id"], task.get("executor_id") or task["id"], nested
-
-
-def _node_resource(agent: Agent, name: str, usage: Json | None) -> NodeResource:
+def _node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResource:
     if not agent.endpoint:
         return NodeResource()
     total, allocated = agent.total[name], round(agent.total[name] - agent.free[name], 3)
     field, unit = _MEASURED[name]
-    host_total, used = (_amount((usage or {}).get(field, {}).get(part), unit) for part in ("total", "used"))
+    amount: HostAmount = getattr(usage or AgentUse(), field)
+    host_total, used = _amount(amount.total, unit), _amount(amount.used, unit)
     return NodeResource(total, allocated, _percent(allocated, total), host_total, used, _percent(used, host_total))
 
 
-def _task_resource(allocated: float, name: str, container: Json) -> TaskResource:
+def _task_resource(allocated: float, name: str, container: ContainerUse | None) -> TaskResource:
     field, unit = _MEASURED[name]
-    used = _amount(container.get(field), unit)
+    used = _amount(getattr(container, field, None), unit)
     return TaskResource(allocated, used, _percent(used, allocated))
 
 

@@ -8,8 +8,10 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from urllib.parse import quote, unquote
 
-from mesosctl.errors import UsageError
+from mesosctl.errors import RefusedError, UsageError
 from mesosctl.frozen import frozen
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.transport.http import HttpServer
 
 _OF_MARATHON = re.compile(r"/v2(/|$)|/(ping|metrics|logging)/?$")
 _TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
@@ -70,3 +72,15 @@ def api_call(path: str, method: str | None, body: bytes | None, headers: Sequenc
             raise UsageError(f"the header {name} is not valid", fix="give -H 'NAME: VALUE', in ASCII")
         fields[name.title()] = value.strip()
     return ApiCall(method, target, body, fields)
+
+
+def server_for(connection: ClusterConnection, call: ApiCall, to: str | None) -> HttpServer:
+    """The leading master or a Marathon, as `to` or else the path says. Raises MesosctlError."""
+    if (to or call.server) == "marathon":
+        return connection.marathon.responding()
+    if call.reaches_agent and connection.master_forwards_password():
+        raise RefusedError(
+            "this master has no --logins, so it would pass your password on to the agent",
+            fix="mesosctl bootstrap gives the masters of a secured cluster their logins",
+        )
+    return connection.mesos.leader()
