@@ -14,7 +14,7 @@ from mesosctl.cli.output.apps import AppsView, Fields, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
 from mesosctl.cli.output.operation import perform
-from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply
@@ -86,11 +86,12 @@ class ApplyView(AppsView[ApplyPlan]):
     def document(
         self, plan: ApplyPlan | None, events: Sequence[AppEvent], outcome: AppsOutcome | None
     ) -> Mapping[str, object]:
-        stored = [event for event in events if isinstance(event, JobApplied)]
-        return {
-            **self._jobs.document(plan.jobs if plan else None, stored, None),
-            **super().document(plan, events, outcome),
-        }
+        document = dict(super().document(plan, events, outcome))
+        if plan and plan.jobs:
+            stored = [event for event in events if isinstance(event, JobApplied)]
+            document["jobs"] = self._jobs.document(plan.jobs, stored, None)["jobs"]
+            document["findings"] = [*findings_document(plan.verdict), *findings_document(plan.jobs.verdict)]
+        return document
 
     def show_changes(self, plan: ApplyPlan, *, dry_run: bool) -> None:
         for group in plan.groups:

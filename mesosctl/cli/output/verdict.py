@@ -37,11 +37,13 @@ def show_warnings(verdict: Verdict, accepted: Collection[str] = ()) -> None:
 
 def verdict_document(verdict: Verdict) -> dict[str, object]:
     """The fields `findings` and `consequences` of a command's document."""
+    consequences = list(map(_consequences_document, verdict.consequences))
+    return {"findings": findings_document(verdict), "consequences": consequences}
+
+
+def findings_document(verdict: Verdict) -> list[dict[str, object]]:
     kinds = {"refusal": verdict.refusals, "mistake": verdict.mistakes, "warning": verdict.warnings}
-    return {
-        "findings": [_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings],
-        "consequences": list(map(_consequences_document, verdict.consequences)),
-    }
+    return [_finding_document(kind, finding) for kind, findings in kinds.items() for finding in findings]
 
 
 def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | None]]:

@@ -95,7 +95,7 @@ class ApplyApps(MarathonOperation[ApplyPlan, AppEvent, AppsOutcome]):
         return release.tracker.outcome
 
     def _jobs_operation(self) -> ApplyJobs:
-        return ApplyJobs(definitions=self.jobs)
+        return ApplyJobs(definitions=self.jobs, accepted=self.accepted, command="app apply")
 
     def _prune_scope(self) -> list[str]:
         """The groups in which to destroy: those that are named, or else those that the files define.
