@@ -180,7 +180,6 @@ def test_reset_takes_its_mirror_out_and_says_what_stays_on_the_disks(cluster, re
     cluster.edit(lambda document: document.update(docker={"mirrors": [f"https://{registries[1]}"]}))
     cluster.mesosctl("bootstrap", "--yes")
     screen = cluster.mesosctl("reset", "--data", "--yes-really", cluster.lab.name).stdout
-    print(screen)
     assert json.loads(cluster.sh("h2", f"cat {DAEMON_JSON}")) == before
     assert "/mnt/db" in screen
     assert cluster.sh("h2", "cat /mnt/db/rows") == "row\n"
