@@ -8,7 +8,7 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from mesosctl.marathon_model import App, Group, RunSpec
+from mesosctl.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.marathon_model.answers.serving import RouteRevision
 from mesosctl.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
@@ -118,11 +118,11 @@ def _address(instance: Instance, index: int) -> tuple[str, int] | None:
     app, task = instance.app, instance.task
     if not (task and instance.agent and isinstance(app, App) and index < len(app.ports)):
         return None
-    if app.host_ports[index] is None:
-        port = getattr(app.ports[index], "containerPort", 0)
-        return (task.addresses[0], port) if task.addresses and port else None
-    position = sum(port is not None for port in app.host_ports[:index])
-    return (instance.agent.host, task.host_ports[position]) if position < len(task.host_ports) else None
+    port = app.ports[index]
+    if isinstance(port, PortMapping) and port.hostPort is None:
+        return (task.addresses[0], port.containerPort) if task.addresses and port.containerPort else None
+    host_port = task.ports[index] if index < len(task.ports) else None
+    return None if host_port is None else (instance.agent.host, host_port)
 
 
 def _digest(value: object) -> str:

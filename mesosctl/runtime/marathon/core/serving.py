@@ -261,10 +261,11 @@ def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:
     labels = owned.app.labels
     if any(name.startswith(f"HAPROXY_{route.index}_") for name in labels):
         return True
-    routes = (*owned.exposure.routes, *owned.exposure.refused)
-    prefixes = tuple(f"HAPROXY_{other.index}_" for other in routes)
-    is_first = route.index == min(other.index for other in routes)
-    return is_first and "HAPROXY_GROUP" in labels and not any(name.startswith(prefixes) for name in labels)
+    served, refused = owned.exposure.routes, owned.exposure.refused  # both in the order of the ports
+    if "HAPROXY_GROUP" not in labels or route.index != min(first.index for first in (*served[:1], *refused[:1])):
+        return False
+    prefixes = tuple(f"HAPROXY_{other.index}_" for other in (*served, *refused))
+    return not any(name.startswith(prefixes) for name in labels)
 
 
 def _service_url(route: IngressRoute, report: IngressReport) -> str:
