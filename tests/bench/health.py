@@ -151,7 +151,7 @@ def marathon(folder: Path, agents: int, apps: int, *, with_limits: bool = False)
 
 
 @contextmanager
-def crowded(folder: Path, agents: int, tasks: int) -> Iterator[Master]:
+def crowded(folder: Path, agents: int, tasks: int, *, lowest_priority: bool = True) -> Iterator[Master]:
     """A master with simulated agents."""
     allow_files(agents + 1000)
     made = Master(folder)
@@ -160,7 +160,8 @@ def crowded(folder: Path, agents: int, tasks: int) -> Iterator[Master]:
     swarm = SwarmProcesses(made.port, agents, tasks)
     try:
         wait_until(lambda: swarm.registered == agents)
-        swarm.give_way()
+        if lowest_priority:
+            swarm.give_way()
         yield made
     finally:
         swarm.end()

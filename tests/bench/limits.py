@@ -91,10 +91,10 @@ def _definition(limit: str, amount: int) -> Request:
 @contextmanager
 def master_port(folder: Path, limit: str) -> Iterator[int]:
     if limit in ON_A_REAL_AGENT:
-        with site(folder) as programs:
+        with site(folder, "--hostname=127.0.0.1") as programs:
             yield programs.master_port
     else:
-        with health.crowded(folder, AGENTS, 0) as master:
+        with health.crowded(folder, AGENTS, 0, lowest_priority=False) as master:
             yield master.port
 
 
@@ -167,7 +167,7 @@ def _require_refusal(marathon: Marathon, limit: str, request: Request) -> None:
 
 def longest_step_of_master(folder: Path, tasks: int) -> float:
     """Milliseconds of CPU for one call that launches so many tasks."""
-    with health.crowded(folder, 1, 0) as master:
+    with health.crowded(folder, 1, 0, lowest_priority=False) as master:
         framework = Framework(HOST, master.port, {"user": "root", "name": "bench"}, LIMIT)
         offer = framework.event("OFFERS")["offers"]["offers"][0]
         began = time.monotonic()

@@ -17,6 +17,7 @@ from tests.bench import (
     fake_ssh_hosts,
     growth,
     health,
+    limits,
     listening,
     marathon,
     master,
@@ -126,6 +127,11 @@ def test_others_are_answered_by_a_busy_server(
     with make(tmp_path) as server:
         found = health.measure(server, 0.0)  # raises where something is not answered
     assert found[f"{server.health}, loaded, longest, ms"] >= found[f"{server.health}, loaded, median, ms"] > 0
+
+
+def test_cost_at_a_limit(tmp_path: Path) -> None:
+    cost = limits.measure(tmp_path, "total_jobs", 3)  # raises unless the fourth is refused
+    assert cost.peak_megabytes > 0
 
 
 def test_size_and_time_of_a_masters_answers() -> None:

@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import gzip
 from collections import Counter
 from functools import partial
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -12,7 +14,7 @@ import pytest
 from mesosctl.limits import Limits
 from mesosctl.marathon_model import Group, Setup, ValidationError, parse_app, put, versioned
 from mesosctl.marathon_model.job_admission import admit_job
-from mesosctl.runtime.coordination.registry import MemoryStorage
+from mesosctl.runtime.coordination.registry import FileStorage, MemoryStorage
 from mesosctl.runtime.marathon.core import launch_queue
 from mesosctl.runtime.marathon.core.set_aside import RETRY_SECONDS
 from mesosctl.runtime.marathon.core.structs import Snapshot
@@ -113,13 +115,21 @@ def deploy(raw: dict[str, Any]) -> None:
     world = World(Options(role="r", principal="p"))
     world.put(raw)
     world.clock.advance(0)
-    world.offer(resources="cpus:8;mem:8192;disk:10000;ports:[31000-32000]")
+    for task in world.offer(resources="cpus:8;mem:8192;disk:10000;ports:[31000-32000]")[:1]:
+        world.status(task.task_id.value)
     world.marathon.diagnoses()
 
 
 @pytest.mark.parametrize(
     ("limit", "amount"),
-    [("instances", 1200), ("constraints", 32), ("fetches", 100), ("variables", 2000), ("list_length", 1000)],
+    [
+        ("instances", 1200),
+        ("ports", 256),
+        ("constraints", 32),
+        ("fetches", 100),
+        ("variables", 2000),
+        ("list_length", 1000),
+    ],
 )
 def test_four_times_the_amount_takes_at_most_six_times_the_work(limit: str, amount: int) -> None:
     deploy(at_limits.app_at(limit, 1))  # fills caches
@@ -177,3 +187,23 @@ def test_the_totals_of_jobs_and_runs_leave_each_job_one_run() -> None:
         jobs.run("a")
     with pytest.raises(ValidationError, match="'total_jobs' is 2"):
         jobs.put(admit_job(at_limits.job("c"), Setup()))
+
+
+# A store that release 0.3.0 wrote: a million instances, 9,995 ports, 300 health checks, a slow regular expression
+# and a volume name of 230 characters, each in an app of its own.
+
+RECORDED = Path(__file__).parents[1] / "data/over-limits/marathon-0.3.0.registry.gz"
+
+
+def test_marathon_leads_with_all_that_an_earlier_release_has_accepted(tmp_path: Path) -> None:
+    async def check() -> None:
+        (tmp_path / "registry").write_bytes(gzip.decompress(RECORDED.read_bytes()))
+        async with serving("--limits", "instances=500", storage=FileStorage(str(tmp_path))) as api:
+            assert len(api.context.marathon.apps) == 5
+            assert [item["id"] for item in (await api("GET", "/v2/set-aside")).json["set_aside"]] == ["/a/vol"]
+            assert (await api("PUT", "/v2/apps/a/many?force=true", {"instances": 900_000})).status == 200
+            assert (await api("PUT", "/v2/apps/a/hang?force=true", {"instances": 0})).status == 200
+            assert (await api("DELETE", "/v2/groups/a?force=true")).status == 200
+            assert (await api("GET", "/v2/set-aside")).json == {"set_aside": []}
+
+    asyncio.run(check())
