@@ -82,7 +82,7 @@ def requests_for(limit: str, amount: int) -> tuple[list[Request], Request]:
 
 def _definition(limit: str, amount: int) -> Request:
     if limit == "containers":
-        return Request("PUT", "/v2/pods/p", at_limits.pod_at(amount))
+        return Request("POST", "/v2/pods", {**at_limits.pod_at(amount), "id": f"/p{amount}"})
     if limit in at_limits.GROUPS:
         return Request("PUT", "/v2/groups", at_limits.GROUPS[limit](amount))
     return Request("PUT", "/v2/apps/a", at_limits.app_at(limit, amount))
