@@ -189,7 +189,7 @@ def test_the_same_file_works_through_ansible(hosts: Lab, proxies: list[LabProxy]
 @pytest.mark.slow
 @pytest.mark.parametrize("hosts", ["rhel"], indirect=True)
 def test_the_same_file_works_on_the_rhel_family(hosts: Lab, desk: Desk, tmp_path: Path) -> None:
-    """Two more lines lead to the local mirrors of Docker and ZooKeeper, which stand in for the internet."""
+    """Two more lines lead to the local mirrors that stand in for the internet; a third says what this kernel has."""
     with site(hosts, tmp_path) as mirrors:
         server = f"{mirrors.outside}:{mirrors.web_port}"
         rhel.serve(hosts, mirrors)
@@ -201,6 +201,7 @@ def test_the_same_file_works_on_the_rhel_family(hosts: Lab, desk: Desk, tmp_path
         (desk.folder / "inventory.yaml").write_text(
             readme_inventory(addresses(hosts), proxy)
             + f"docker: {{repository: 'http://{server}/docker'}}\nzookeeper: {{mirror: 'http://{server}/apache'}}\n"
+            + "selinux: disabled\n"
         )
         bootstrap_and_start(desk)
         assert mirrors.way("/rocky/") == "proxy"
