@@ -315,6 +315,12 @@ class TestRollback:
         with pytest.raises(MesosctlError, match="no previous version"):
             history(specs.suspended_by_rollback(self.A), self.A, self.B, cancelled=(1,)).previous()
 
+    def test_a_first_release_is_skipped_only_if_a_rollback_has_suspended_it(self) -> None:
+        suspended = specs.suspended_by_rollback(self.A)
+        assert history(suspended, self.A, self.B).previous() == "1"
+        with pytest.raises(MesosctlError, match="no previous version"):
+            history(suspended, self.A, suspended, self.B).previous()
+
     def test_a_volume_is_never_released(self) -> None:
         with pytest.raises(RefusedError, match="release"):
             history(self.A, shown(container=VOLUME)).restored("0")

@@ -120,10 +120,13 @@ class VersionHistory:
         """The latest versions with one other definition."""
         # Marathon may still have versions of an app with the same id that was destroyed.
         created = max(self._versions_with("created"), default="")
+        never_worked: list[Spec] = []
         unfinished = self._versions_with("cancelled")
         for name in (name for name in self.names if name >= created and name not in unfinished):
             definition = self.definition(name)
-            if specs.is_suspended_by_rollback(definition):  # it has never worked
+            if specs.is_suspended_by_rollback(definition):
+                never_worked.append(definition)
+            if any(_same(suspended, definition) for suspended in never_worked):
                 continue
             if _same(self._present, definition):
                 if others and not self.failed.intersection(others):
