@@ -6,9 +6,6 @@ from typing import Any
 
 from mesosctl.frozen import frozen
 
-TROUBLED = ("failing", "waiting", "unhealthy")
-"""The statuses that have a cause."""
-
 
 @frozen(kw_only=True)
 class AppDiagnosis:

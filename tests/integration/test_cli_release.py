@@ -1,0 +1,47 @@
+"""What `mesosctl app apply` says about URLs, and about other people's deployments, with a real ingress on loopback."""
+
+import json
+import shlex
+import subprocess
+import sys
+
+from mesosctl.errors import ExitCode
+from tests.integration.test_ingress import SERVER, eventually, site  # noqa: F401
+from tests.ports import free_port
+
+
+def test_a_tick_means_that_the_url_is_served(site):  # noqa: F811
+    def apply(labels, *options, code=ExitCode.OK, **fields):
+        web = {"id": "/web", "cmd": f"exec {sys.executable} -S -c {shlex.quote(SERVER)}", "cpus": 0.01, "mem": 32}
+        web |= {"env": {"RELEASE": "one"}, "labels": labels, **fields}
+        web["healthChecks"] = [{"protocol": "HTTP", "path": "/", "intervalSeconds": 1, "gracePeriodSeconds": 120}]
+        command = [sys.executable, "-m", "mesosctl", "app", "apply", "-", "--stable", "0", *options]
+        command += ["-m", site.cluster.urls["marathon"]]
+        done = subprocess.run(command, input=json.dumps(web), capture_output=True, text=True, timeout=300)
+        print(done.stdout + done.stderr)
+        assert done.returncode == code
+        return done.stdout + done.stderr
+
+    labels, url = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "web.example"}, f"http://web.example:{site.port}/"
+    eventually(lambda: site.marathon("GET", "/v2/ingress")["attached"])
+    told = apply(labels)
+    assert "✔ /web is deployed" in told
+    assert f"  URL: {url}\n" in told
+    assert site.get("web.example") == "one /", "at once, without waiting"
+
+    misspelt = labels | {"HAPROXY_GROUP": "externl"}
+    for options in (["--dry-run"], []):
+        told = apply(misspelt, *options, code=ExitCode.REFUSED)
+        assert f"{url} would no longer be served" in told
+        assert "did you mean external?" in told
+    told = apply({"HAPROXY_GROUP": "external", "HAPROXY_VHOST": "web.example"}, code=ExitCode.REFUSED)
+    assert "did you mean HAPROXY_0_VHOST?" in told
+    assert site.get("web.example") == "one /"
+
+    apply(labels, "--no-wait", constraints=[["hostname", "LIKE", "nowhere"]])
+    (stuck,) = site.marathon("GET", "/v2/deployments")
+    closed_port = labels | {"HAPROXY_0_PORT": str(free_port())}
+    told = apply(closed_port, "-f", "--accept", "not-served")
+    assert f"this will replace the deployment {stuck['id']} of /web" in told
+    assert "! /web is deployed" in told
+    assert "/web is unchanged" in apply(closed_port)
