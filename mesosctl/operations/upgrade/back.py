@@ -87,6 +87,9 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             )
         if "limits" in former.lacks:
             losses += _lost_protections(context.cluster)
+            if NAMES not in lost and cluster.with_role(Role.NAMES) and cluster.with_role(Role.MARATHON):
+                with context.apis() as apis:
+                    losses += new_fields.renamed_apps(apis.marathon)
         return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses)
 
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:

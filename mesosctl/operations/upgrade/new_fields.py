@@ -9,6 +9,7 @@ from typing import Any
 from mesosctl.clients.jobs import JobClient, NoJobsError
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model.names import is_shortened
 
 Json = dict[str, Any]
 
@@ -44,6 +45,16 @@ def lost_jobs(marathon: MarathonClient) -> list[str]:
     except MesosctlError as error:
         return [f"cannot check whether there are jobs, which the previous version does not run: {error.what}"]
     loss = "the previous version cannot run jobs and will kill their active runs; their definitions will be kept"
+    return [f"{', '.join(ids)}: {loss}"] if ids else []
+
+
+def renamed_apps(marathon: MarathonClient) -> list[str]:
+    """A warning for apps with long ids, for a previous version that shortens their DNS names in another way."""
+    try:
+        ids = [spec["id"] for spec in marathon.definitions() if is_shortened(spec["id"])]
+    except MesosctlError as error:
+        return [f"cannot check whether apps have DNS names that the previous version lacks: {error.what}"]
+    loss = "the previous version cuts a long id to get its DNS name, so the name with a hash will stop resolving"
     return [f"{', '.join(ids)}: {loss}"] if ids else []
 
 
