@@ -33,7 +33,7 @@ class InputLimit:
     """Whether a larger value could not work, as for the name of a file."""
 
 
-class Limits(msgspec.Struct, frozen=True):
+class ServerLimits(msgspec.Struct, frozen=True):
     """The limits of one server."""
 
     chosen: tuple[tuple[str, int], ...] = ()
@@ -55,7 +55,7 @@ class Limits(msgspec.Struct, frozen=True):
         return ",".join(f"{name}={value}" for name, value in self.chosen)
 
 
-def parse_limits(text: str, known: Iterable[InputLimit]) -> Limits:
+def parse_limits(text: str, known: Iterable[InputLimit]) -> ServerLimits:
     """Read `instances=20000,ports=500`. Raises ValueError."""
     adjustable = sorted(limit.name for limit in known if not limit.is_fixed)
     chosen = {}
@@ -66,4 +66,7 @@ def parse_limits(text: str, known: Iterable[InputLimit]) -> Limits:
         if not (value.isascii() and value.isdigit() and int(value) > 0):
             raise ValueError(f"Expecting {name}=NUMBER with a number of at least 1, not '{entry.strip()}'")
         chosen[name] = int(value)
-    return Limits(tuple(chosen.items()))
+    return ServerLimits(tuple(chosen.items()))
+
+
+Limits = ServerLimits

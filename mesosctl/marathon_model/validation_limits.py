@@ -15,7 +15,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.limits import InputLimit, Limits, LimitUnit
+from mesosctl.limits import InputLimit, LimitUnit, ServerLimits
 from mesosctl.marathon_model import field_table
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
@@ -42,7 +42,7 @@ class _Overrun(NamedTuple):
     """The same for every item of a list, to compare two definitions."""
 
 
-def excess(new: Limited, limits: Limits, old: Limited | None = None) -> list[Violation]:
+def excess(new: Limited, limits: ServerLimits, old: Limited | None = None) -> list[Violation]:
     """Where a definition is over a limit, and larger than the stored one. Of a group, only its own fields."""
     if next(_overruns(new, limits), None) is None:
         return []
@@ -54,14 +54,14 @@ def excess(new: Limited, limits: Limits, old: Limited | None = None) -> list[Vio
     return [_violation(over, limits) for over in islice(grown, _MOST_REPORTED)]
 
 
-def tree_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
+def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
     """The same for a change of the tree: for its totals, and for each app, pod and group that has changed."""
     if new is old:
         return []
     return _total_excess(old, new, limits) or list(islice(_changed_excess(old, new, limits), _MOST_REPORTED))
 
 
-def room_for_one_more(limit: InputLimit, count: int, limits: Limits) -> list[Violation]:
+def room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
     """The violation, if any, of adding a job or a secret to `count` others."""
     return [_total_violation(limit, count + 1, limits)] if count >= limits.of(limit) else []
 
@@ -70,7 +70,7 @@ def overlong_volumes(spec: RunSpec) -> list[Violation]:
     """The persistent volumes that no agent can create."""
     limit = field_table.VOLUME_NAME
     overlong = (size for size in _volume_names(spec) if size.amount > limit.default)
-    return [_violation(size, Limits()) for size in overlong]
+    return [_violation(size, ServerLimits()) for size in overlong]
 
 
 def definition_size(item: RunSpec | JobSpec) -> int:
@@ -84,7 +84,7 @@ def definition_size(item: RunSpec | JobSpec) -> int:
     return repeated + len(_encode(_replace(item, scaling=None, version="", versionInfo=None)))
 
 
-def _violation(overrun: _Overrun, limits: Limits) -> Violation:
+def _violation(overrun: _Overrun, limits: ServerLimits) -> Violation:
     return Violation(overrun.place, limits.refusal(overrun.limit, overrun.amount), code=Code.OVER_LIMIT)
 
 
@@ -116,12 +116,12 @@ def _limited_fields(kind: str) -> _LimitedField:
     return root
 
 
-def _overruns(item: Limited, limits: Limits) -> Iterator[_Overrun]:
+def _overruns(item: Limited, limits: ServerLimits) -> Iterator[_Overrun]:
     yield from _field_overruns(item, _limited_fields(_KINDS[type(item)]), "", limits)
     yield from (size for size in _combined_sizes(item) if size.amount > limits.of(size.limit))
 
 
-def _field_overruns(value: object, node: _LimitedField, place: str, limits: Limits) -> Iterator[_Overrun]:
+def _field_overruns(value: object, node: _LimitedField, place: str, limits: ServerLimits) -> Iterator[_Overrun]:
     if isinstance(value, msgspec.Struct):
         for name, child in node.children.items():
             if content := getattr(value, name):
@@ -136,7 +136,7 @@ def _field_overruns(value: object, node: _LimitedField, place: str, limits: Limi
 
 
 def _entry_overruns(
-    entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: Limits
+    entries: tuple[object, ...] | dict[str, object], node: _LimitedField, place: str, limits: ServerLimits
 ) -> Iterator[_Overrun]:
     if isinstance(entries, tuple):
         for index, item in enumerate(entries):
@@ -148,7 +148,9 @@ def _entry_overruns(
         yield from _field_overruns(item, node.children["*"], named, limits)
 
 
-def _over(limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: Limits) -> list[_Overrun]:
+def _over(
+    limit: InputLimit | None, amount: int, place: str, node: _LimitedField, limits: ServerLimits
+) -> list[_Overrun]:
     return [_Overrun(limit, amount, place, node.path)] if limit and amount > limits.of(limit) else []
 
 
@@ -179,7 +181,7 @@ def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
 # The tree.
 
 
-def _changed_excess(old: Group, new: Group, limits: Limits) -> Iterator[Violation]:
+def _changed_excess(old: Group, new: Group, limits: ServerLimits) -> Iterator[Violation]:
     if new is old:
         return
     if new.dependencies != old.dependencies or not old.version:
@@ -198,17 +200,17 @@ def _naming(item: RunSpec | Group, violations: list[Violation]) -> Iterator[Viol
         yield _replace(violation, message=f"in {item.id}: {violation.message}", id=item.id)
 
 
-def _total_excess(old: Group, new: Group, limits: Limits) -> list[Violation]:
+def _total_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
     over = {limit: total for limit, total in _totals(new, limits).items() if total > limits.of(limit)}
     before = _totals(old, limits) if over else {}
     return [_total_violation(limit, total, limits) for limit, total in over.items() if total > before[limit]]
 
 
-def _total_violation(limit: InputLimit, total: int, limits: Limits) -> Violation:
+def _total_violation(limit: InputLimit, total: int, limits: ServerLimits) -> Violation:
     return Violation("/", f"with this change Marathon {limits.refusal(limit, total)}", code=Code.OVER_LIMIT)
 
 
-def _totals(root: Group, limits: Limits) -> dict[InputLimit, int]:
+def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
     specs, groups = run_specs(root), list(walk(root))
     most_instances = limits.of(field_table.INSTANCES)
     return {

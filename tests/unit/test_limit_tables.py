@@ -12,7 +12,7 @@ import msgspec.inspect as types
 import pytest
 
 from mesosctl import patterns
-from mesosctl.limits import InputLimit, Limits, LimitUnit, parse_limits
+from mesosctl.limits import InputLimit, LimitUnit, ServerLimits, parse_limits
 from mesosctl.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, with_instances
 from mesosctl.marathon_model.field_table import LIMIT_TABLES, MARATHON_LIMITS
 from mesosctl.marathon_model.job import JobSpec
@@ -73,15 +73,15 @@ def test_a_group_has_limits_for_its_own_fields() -> None:
 @pytest.mark.parametrize("name", at_limits.APP_FIELDS)
 def test_an_app_is_refused_only_beyond_a_limit(name: str) -> None:
     beyond = DEFAULTS[name] + (8192 if name == "definition_size" else 1)
-    assert excess(parse_app(at_limits.app_at(name, DEFAULTS[name])), Limits()) == []
-    (violation,) = excess(parse_app(at_limits.app_at(name, beyond)), Limits())
+    assert excess(parse_app(at_limits.app_at(name, DEFAULTS[name])), ServerLimits()) == []
+    (violation,) = excess(parse_app(at_limits.app_at(name, beyond)), ServerLimits())
     assert f"the limit '{name}' is {DEFAULTS[name]}" in violation.message
 
 
 def test_a_stored_app_over_a_limit_can_shrink_but_not_grow() -> None:
     stored = parse_app({**at_limits.app_at("ports", 300), "instances": 20_000})
-    assert excess(with_instances(stored, 15_000), Limits(), stored) == []
-    assert [wrong.path for wrong in excess(with_instances(stored, 20_001), Limits(), stored)] == ["/instances"]
+    assert excess(with_instances(stored, 15_000), ServerLimits(), stored) == []
+    assert [wrong.path for wrong in excess(with_instances(stored, 20_001), ServerLimits(), stored)] == ["/instances"]
 
 
 @api_test

@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import Group, Setup, ValidationError, parse_app, put, versioned
 from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.coordination.registry import FileStorage, MemoryStorage
@@ -32,7 +32,7 @@ OTHER = {**APP, "id": "/other"}
 def with_stored(raw: dict[str, Any], **limits: int) -> World:
     """A Marathon that finds this app in its store, beside an ordinary one."""
     root = put(put(Group(), parse_app(raw)), parse_app(OTHER))
-    options = Options(role="r", principal="p", limits=Limits(tuple(limits.items())))
+    options = Options(role="r", principal="p", limits=ServerLimits(tuple(limits.items())))
     world = World(options, snapshot=Snapshot(versioned(Group(), root, "2020-01-01T00:00:00.000Z")))
     world.clock.advance(0)
     return world
@@ -165,7 +165,7 @@ def test_a_full_pool_gives_the_next_slot_to_an_app_without_one() -> None:
 
 
 def with_jobs(*ids: str, **limits: int) -> World:
-    world = World(Options(limits=Limits(tuple(limits.items()))))
+    world = World(Options(limits=ServerLimits(tuple(limits.items()))))
     for id in ids:
         world.marathon.jobs.put(admit_job(at_limits.job(id), Setup()))
     return world

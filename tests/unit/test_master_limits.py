@@ -10,7 +10,7 @@ import msgspec
 import msgspec.inspect as types
 import pytest
 
-from mesosctl.limits import Limits, LimitUnit
+from mesosctl.limits import LimitUnit, ServerLimits
 from mesosctl.runtime.master.validation.call_limits import LIMITED_FIELDS, check_limits
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import WeightInfo
@@ -54,7 +54,7 @@ def launching(*launches: list[dict[str, Any]]) -> Call:
     ],
 )
 def test_a_call_is_taken_at_a_limit_and_refused_beyond_it(name: str, call: Any) -> None:
-    limits = Limits(((name, 5),))
+    limits = ServerLimits(((name, 5),))
     check_limits(call(5), limits)
     with pytest.raises(Refusal, match=f"has 6 .*; the limit '{name}' is 5") as refused:
         check_limits(call(6), limits)
@@ -72,7 +72,7 @@ def test_a_record_that_cannot_be_read_is_kept_until_it_is_written_again() -> Non
 
 
 def test_a_framework_beyond_the_limit_is_refused_but_a_known_one_returns() -> None:
-    cluster = Cluster(limits=Limits((("frameworks", 1),)))
+    cluster = Cluster(limits=ServerLimits((("frameworks", 1),)))
     cluster.subscribe("s1")
     cluster.subscribe("s2", framework_id=None)
     cluster.subscribe("s3")

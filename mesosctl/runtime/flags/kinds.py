@@ -11,7 +11,7 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from mesosctl.limits import InputLimit, Limits, parse_limits
+from mesosctl.limits import InputLimit, ServerLimits, parse_limits
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.codec import decode, encode
@@ -143,7 +143,7 @@ def choice(*words: str) -> FlagKind[str]:
     return FlagKind(read, str)
 
 
-def limits_of(known: Collection[InputLimit]) -> FlagKind[Limits]:
+def limits_of(known: Collection[InputLimit]) -> FlagKind[ServerLimits]:
     """New values for some of these limits: `instances=20000,ports=500`."""
     return FlagKind(lambda text: parse_limits(text, known), str)
 

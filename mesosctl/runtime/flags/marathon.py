@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.runtime.flags.base import (
     ZK_LOGINS,
@@ -282,7 +282,7 @@ class MarathonFlags(Flags):
     leader_proxy_ssl_ignore_hostname: bool = flag(
         SWITCH, "false", "Accept a leader's certificate even if its host name does not match."
     )
-    limits: Limits = flag(
+    limits: ServerLimits = flag(
         limits_of(MARATHON_LIMITS), "", "Limits on definitions to change, such as instances=20000,ports=500."
     )
     local_port_max: int = flag(INTEGER, "20000", "Highest service port that is assigned.")

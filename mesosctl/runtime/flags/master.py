@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.base import ZK_LOGINS, IgnoredFlag, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import (
@@ -107,7 +107,7 @@ class MasterFlags(MesosFlags):
     )
     http_authenticators: str = flag(TEXT, "basic", "How operators are authenticated: basic.")
     http_framework_authenticators: str | None = optional(TEXT, "How frameworks are authenticated: basic.")
-    limits: Limits | None = optional(
+    limits: ServerLimits | None = optional(
         limits_of(MASTER_LIMITS), "Limits on calls to change, such as tasks=5000,roles=2000."
     )
     max_agent_ping_timeouts: int = flag(INTEGER, "5", "Missed pings after which an agent counts as unreachable.")

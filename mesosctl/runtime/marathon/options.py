@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import Setup
 from mesosctl.runtime import needed_images
 from mesosctl.runtime.marathon.core.task_users import TaskUsers
@@ -63,7 +63,7 @@ class Options(msgspec.Struct, frozen=True, kw_only=True):
     """The first service port that is assigned."""
     local_port_max: int = 20000
     """One more than the last."""
-    limits: Limits = Limits()
+    limits: ServerLimits = ServerLimits()
 
     @property
     def task_users(self) -> TaskUsers:

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.master.allocator import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
@@ -46,7 +46,7 @@ class MasterOptions(msgspec.Struct, frozen=True):
     """Limits for calls of frameworks."""
     regex_size: int = 100
     """The most characters and sets in a regular expression of offer constraints, with its repetitions."""
-    limits: Limits = Limits()
+    limits: ServerLimits = ServerLimits()
     require_agent_domain: bool = False
     acls: Acls | None = None
     """What frameworks and agents may do. None: everything."""

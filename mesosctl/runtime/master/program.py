@@ -11,7 +11,7 @@ import uuid
 
 from msgspec.structs import replace
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.runtime.coordination.address import parse_zookeeper, with_logins
 from mesosctl.runtime.coordination.detection import ip_number
 from mesosctl.runtime.coordination.election import Election
@@ -141,7 +141,7 @@ def options(flags: MasterFlags, address: ServerAddress) -> MasterOptions:
         weights=weights(flags.weights),
         rate_limits=rate_limits(flags.rate_limits),
         regex_size=flags.offer_constraints_re2_max_program_size,
-        limits=flags.limits or Limits(),
+        limits=flags.limits or ServerLimits(),
         require_agent_domain=flags.require_agent_domain,
         acls=flags.acls,
     )

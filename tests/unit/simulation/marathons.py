@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Any
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, StateChange
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.options import Options
@@ -30,7 +30,7 @@ _Type = Call.Type
 class MarathonFramework(Framework):
     """What outlives a Marathon: its id and its store."""
 
-    def __init__(self, world: World, zookeeper: ZooKeeper, books: Books, limits: Limits) -> None:
+    def __init__(self, world: World, zookeeper: ZooKeeper, books: Books, limits: ServerLimits) -> None:
         super().__init__(world, zookeeper, books, "marathon")
         aware = FrameworkInfo.Capability(FrameworkInfo.Capability.Type.PARTITION_AWARE)
         self.info = FrameworkInfo(
@@ -79,7 +79,7 @@ class _Effects:
 
     def accept(self, offers: Sequence[Offer], operations: Sequence[Offer.Operation], refuse_seconds: float) -> None:
         accept = Call.Accept(tuple(offer.id for offer in offers), tuple(operations), Filters(refuse_seconds))
-        check_limits(accept, Limits())  # what is within Marathon's limits must be within the master's
+        check_limits(accept, ServerLimits())  # what is within Marathon's limits must be within the master's
         self._process.call(type=_Type.ACCEPT, accept=accept)
 
     def decline(self, offers: Sequence[Offer], refuse_seconds: float) -> None:

@@ -19,7 +19,7 @@ from hypothesis import event, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import ModelError, Setup, admit, parse_app, parse_pod, put, remove
 from mesosctl.marathon_model.field_table import MARATHON_LIMITS, TABLES, Implemented
 from mesosctl.marathon_model.job_admission import admit_job
@@ -40,7 +40,7 @@ from tests.unit.test_marathon_fields import FORMS, VALUES, children, samples, wi
 
 Json = dict[str, Any]
 EXAMPLES = 1000 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 60
-LIMITS = Limits((("instances", 12),))
+LIMITS = ServerLimits((("instances", 12),))
 """Each running instance costs a simulated executor. The other limits are the real ones."""
 SETUP = Setup(role=ROLE)
 LIMIT_OF = {limit.name: LIMITS.of(limit) for limit in MARATHON_LIMITS}

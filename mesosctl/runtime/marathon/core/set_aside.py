@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import RunSpec, config_version, with_instances
 from mesosctl.marathon_model.validation_limits import definition_size, excess, overlong_volumes
 from mesosctl.patterns import PatternError, check_pattern
@@ -95,7 +95,7 @@ class DefinitionReviews:
     def of(self, spec: RunSpec) -> DefinitionReview:
         review = self._reviews.get(spec.id)
         if review is None or review.configuration != config_version(spec):
-            is_oversized = bool(excess(with_instances(spec, 1), Limits()))
+            is_oversized = bool(excess(with_instances(spec, 1), ServerLimits()))
             review = self._reviews[spec.id] = DefinitionReview(config_version(spec), _defect(spec), is_oversized)
         return review
 

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.limits import InputLimit, Limits, LimitUnit
+from mesosctl.limits import InputLimit, LimitUnit, ServerLimits
 from mesosctl.runtime.protocol.errors import Refusal
 
 LIST_LENGTH = InputLimit("list_length", 10_000, LimitUnit.ITEMS, "Variables, labels, ranges and every other list.")
@@ -56,13 +56,13 @@ class _FieldLimits(NamedTuple):
     text: InputLimit
 
 
-def check_limits(call: msgspec.Struct, limits: Limits) -> None:
+def check_limits(call: msgspec.Struct, limits: ServerLimits) -> None:
     """Raise Refusal (422) at the first field of a call that is over its limit."""
     _CallCheck(limits).message(call)
 
 
 class _CallCheck:
-    def __init__(self, limits: Limits) -> None:
+    def __init__(self, limits: ServerLimits) -> None:
         self._limits = limits
         self._sums: Counter[InputLimit] = Counter()
 
