@@ -108,8 +108,8 @@ class AppReport:
     @property
     def works(self) -> bool:
         """Whether it is known to run, and to be served at every URL that it asks for."""
-        unproven = (*self.access.unserved, *self.access.unconfirmed)
-        return not self.doubts and not any(url.required for url in unproven)
+        is_unconfirmed = any(url.required for url in self.access.unconfirmed)
+        return not (self.doubts or self.access.unserved or is_unconfirmed)
 
 
 @frozen(kw_only=True)
