@@ -1,6 +1,6 @@
 """Limits on what clients choose: each has a name, by which an operator raises it with the server's `--limits`.
 
-Marathon's are in `marathon_model/field_table.py`, the master's in `runtime/master/validation/call_limits.py`.
+Marathon's are in `marathon_model/field_table.py`, the master's in `master_limits.py`.
 """
 
 from __future__ import annotations
@@ -67,6 +67,3 @@ def parse_limits(text: str, known: Iterable[InputLimit]) -> ServerLimits:
             raise ValueError(f"Expecting {name}=NUMBER with a number of at least 1, not '{entry.strip()}'")
         chosen[name] = int(value)
     return ServerLimits(tuple(chosen.items()))
-
-
-Limits = ServerLimits

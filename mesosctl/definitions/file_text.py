@@ -15,12 +15,12 @@ _MOST_WARNINGS = 10
 _LINE_END = re.compile(r"\r\n?|\n")
 
 
-class FileContent(NamedTuple):
+class DefinitionText(NamedTuple):
     documents: list[Any]
     warnings: tuple[str, ...] = ()
 
 
-def content_of(data: bytes, name: str) -> FileContent:
+def content_of(data: bytes, name: str) -> DefinitionText:
     """An invisible character is an error where it changes how the file is read. Within a value it may be meant.
 
     Raises UsageError with the place of an error.
@@ -28,7 +28,7 @@ def content_of(data: bytes, name: str) -> FileContent:
     text = _text(data, name)
     invisible = list(islice(invisible_characters(_LINE_END.split(text)), _MOST_WARNINGS))
     if not invisible:
-        return FileContent(documents(text, name), tuple(repeated_keys(text, name)))
+        return DefinitionText(documents(text, name), tuple(repeated_keys(text, name)))
     (where, problem), *others = [
         (f"{name}:{place.line}:{place.column}", f"{place.description}; {place.fix}") for place in invisible
     ]
@@ -41,7 +41,7 @@ def content_of(data: bytes, name: str) -> FileContent:
         raise blame from None
     if _looks_different(written, text, name):
         raise blame
-    return FileContent(written, (f"{where}: {problem}", *further, *repeated_keys(text, name)))
+    return DefinitionText(written, (f"{where}: {problem}", *further, *repeated_keys(text, name)))
 
 
 def _looks_different(written: list[Any], text: str, name: str) -> bool:

@@ -64,6 +64,10 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         from mesosctl.inventory import names
 
         names.check(cluster, reader)
+    if cluster.marathon.limits or cluster.mesos.master.limits:
+        from mesosctl.inventory import input_limits
+
+        input_limits.check(cluster, reader)
     _alerts(cluster, reader)
     _ensemble(cluster, reader)
     _client_address(cluster, reader)

@@ -25,6 +25,7 @@ from mesosctl.tasks.monitoring.settings import SETTINGS as MONITORING
 
 MEGABYTES = Integer(64, 1_048_576)
 COUNT = Integer(1, 1_000_000_000)
+INPUT_LIMITS = MapOf(form.WORD, COUNT, "a mapping of the names of limits to numbers")
 ROLE = Choice(
     {str(role): role for role in model.GIVEN_ROLES},
     {"slave": "agent", "slaves": "agent", "agents": "agent", "masters": "master", "zookeepers": "zookeeper"},
@@ -261,6 +262,7 @@ MASTER = Section(
         example="{agent_ping_timeout: 15secs}",
         common=True,
     ),
+    Key("limits", INPUT_LIMITS, "Other values for the limits on calls of frameworks.", example="{tasks: 5000}"),
 )
 
 AGENT = Section(
@@ -402,6 +404,7 @@ MARATHON = Section(
         example="{task_launch_timeout: 300000}",
         common=True,
     ),
+    Key("limits", INPUT_LIMITS, "Other values for the limits on definitions.", example="{instances: 20000}"),
 )
 
 MESOS_TARBALL = Section(

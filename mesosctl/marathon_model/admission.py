@@ -14,7 +14,7 @@ from typing import NamedTuple, TypeVar
 
 import msgspec
 
-from mesosctl.limits import Limits
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model.app import App, EnvSecret
 from mesosctl.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.marathon_model.field_table import TABLES, Ignored, Implemented, Kind, OwnRole, RefusedField, Treatment
@@ -50,7 +50,7 @@ class Setup(msgspec.Struct, frozen=True):
     """Whether it has the role and the principal that persistent volumes need."""
     secrets: bool = False
     """Whether it has `--secret_keys`."""
-    limits: Limits = Limits()
+    limits: ServerLimits = ServerLimits()
 
 
 class StrayField(NamedTuple):

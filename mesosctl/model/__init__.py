@@ -383,6 +383,7 @@ class MesosMaster:
     work_dir: str = "/var/lib/mesos"
     flags: Mapping[str, str] = field(default_factory=_nothing, hash=False)
     """Further flags of mesos-master, without dashes."""
+    limits: Mapping[str, int] = field(default_factory=lambda: MappingProxyType({}), hash=False)
 
 
 @frozen(kw_only=True)
@@ -450,6 +451,7 @@ class MarathonSettings:
     native_library: str | None = None
     """The guide's MESOS_NATIVE_JAVA_LIBRARY; None: the one below `mesos.prefix`."""
     secrets: bool = False
+    limits: Mapping[str, int] = field(default_factory=lambda: MappingProxyType({}), hash=False)
     flags: Mapping[str, str] = field(default_factory=_nothing, hash=False)
 
     @property

@@ -18,6 +18,7 @@ from mesosctl.settings.problem import nearest
 
 OWNED_MASTER = {
     "cluster": "mesos.cluster",
+    "limits": "mesos.master.limits",
     "log_dir": "mesos.log_dir",
     "port": "mesos.master.port",
     "quorum": "mesos.quorum",
@@ -46,6 +47,7 @@ OWNED_AGENT = {
 }
 OWNED_MARATHON = {
     "http_port": "marathon.port",
+    "limits": "marathon.limits",
     "master": "the role master",
     "zk": "the role zookeeper and marathon.zk_path",
 }

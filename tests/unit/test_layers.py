@@ -25,7 +25,7 @@ LAYERS = (
     {"__main__"},
 )
 """The toolkit's packages. Each imports from layers above its own in this list, and from itself."""
-SHARED = {"limits", "logins", "marathon_model", "patterns"}
+SHARED = {"limits", "master_limits", "logins", "marathon_model", "patterns"}
 """Used by both the toolkit and the runtime."""
 HOME = Path(mesosctl.__file__).parent
 

@@ -20,8 +20,8 @@ PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks"
 LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", "ipaddress", "struct", "yaml"}
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""
 APP_LIST_PACKAGES = {"cli", "clients", "definitions", "errors", "frozen", "inspection", "marathon_model", "text"}
-APP_LIST_PACKAGES |= {"inventory", "limits", "patterns", "transport"}
-APP_LIST_MODULES = 60
+APP_LIST_PACKAGES |= {"inventory", "transport"}
+APP_LIST_MODULES = 36
 HEAVY_LIBRARIES = {"asyncio", "concurrent", "cryptography", "jinja2", "paramiko", "subprocess", "yaml"}
 
 PROGRAM = """

@@ -117,8 +117,8 @@ def _lost_protections(cluster: Cluster) -> Iterator[str]:
         "hardening.private_images": cluster.hardening.private_images,
         "tasks.process_limit": cluster.tasks.process_limit,
         "tasks.check_ports": cluster.tasks.check_ports,
-        "marathon.flags.limits": cluster.marathon.flags.get("limits"),
-        "mesos.master.flags.limits": cluster.mesos.master.flags.get("limits"),
+        "marathon.limits": cluster.marathon.limits,
+        "mesos.master.limits": cluster.mesos.master.limits,
     }
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

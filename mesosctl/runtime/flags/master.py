@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from typing import ClassVar
 
 from mesosctl.limits import ServerLimits
+from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.base import ZK_LOGINS, IgnoredFlag, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import (
@@ -23,7 +24,6 @@ from mesosctl.runtime.flags.kinds import (
     limits_of,
 )
 from mesosctl.runtime.flags.mesos import ACCEPTED_BY_BOTH, NO_MODULES, MesosFlags
-from mesosctl.runtime.master.validation.call_limits import MASTER_LIMITS
 from mesosctl.runtime.protocol.basics import DomainInfo
 
 _ACCEPTED = {

@@ -6,6 +6,7 @@ import logging
 
 import msgspec
 
+from mesosctl.master_limits import FRAMEWORKS
 from mesosctl.runtime import agent_protocol, probe_names
 from mesosctl.runtime.master.actions import (
     CloseScheduler,
@@ -19,7 +20,6 @@ from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import Framework, MasterTask
 from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
-from mesosctl.runtime.master.validation.call_limits import FRAMEWORKS
 from mesosctl.runtime.master.validation.frameworks import (
     problem_of_framework,
     problem_of_principal,

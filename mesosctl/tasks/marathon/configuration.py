@@ -20,7 +20,13 @@ from mesosctl.tasks.common import endpoint, zookeeper_url
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import logins, task_user
 from mesosctl.tasks.mesos import security as mesos_security
-from mesosctl.tasks.mesos.configuration import browser_flags, configuration_directory, login_flags, marathon_logins
+from mesosctl.tasks.mesos.configuration import (
+    browser_flags,
+    configuration_directory,
+    limit_flags,
+    login_flags,
+    marathon_logins,
+)
 from mesosctl.tasks.mesos.python import runs_bundled
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates import render
@@ -68,9 +74,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         paths = (_service_path(facts), script, secrets, cluster.marathon.keystore)
         gone = [FileReverted(path=path) for path in paths]
         return [ServiceRemoved(name=NAME, manager=facts.init), *gone, *secret_keys.resources(cluster, host, facts)]
-    flags = task_user.marathon_flags(cluster, bundled=runs_bundled(cluster, host, facts)) | marathon_flags(
-        cluster, host
-    )
+    flags = task_user.marathon_flags(cluster, bundled=runs_bundled(cluster, host, facts))
+    flags |= limit_flags(cluster.marathon.limits) | marathon_flags(cluster, host)
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
     if runs_bundled(cluster, host, facts):  # also with Apache Mesos
         variables |= zookeeper_tls.client_variables(cluster)

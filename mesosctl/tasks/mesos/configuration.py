@@ -114,6 +114,11 @@ def browser_flags(cluster: Cluster) -> dict[str, str]:
     return {"browser_hosts": f"{configuration_directory(cluster)}/browser-hosts"}
 
 
+def limit_flags(limits: Mapping[str, int]) -> dict[str, str]:
+    """The flag that changes the limits of a bundled master or Marathon."""
+    return {"limits": ",".join(f"{name}={value}" for name, value in limits.items())} if limits else {}
+
+
 def login_flags(cluster: Cluster) -> dict[str, str]:
     """The flag that names further logins for ZooKeeper, of masters and Marathon. Only the bundled programs know it."""
     if not cluster.zookeeper.other_logins:
@@ -179,6 +184,7 @@ def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
         "port": str(mesos.master.port),
         "hostname": host.address,
         **fault_domain.master_flags(cluster, host),
+        **limit_flags(mesos.master.limits),
         **browser_flags(cluster),
     }
     if is_address(host.address):

@@ -13,19 +13,19 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.limits import InputLimit, LimitUnit, ServerLimits
+from mesosctl.master_limits import (
+    LIST_LENGTH,
+    NAME_LENGTH,
+    OFFER_CONSTRAINTS,
+    OPERATIONS,
+    RECONCILED,
+    RESERVATIONS,
+    RESOURCES,
+    ROLES,
+    TASKS,
+    TEXT_LENGTH,
+)
 from mesosctl.runtime.protocol.errors import Refusal
-
-LIST_LENGTH = InputLimit("list_length", 10_000, LimitUnit.ITEMS, "Variables, labels, ranges and every other list.")
-TEXT_LENGTH = InputLimit("text_length", 2**20, LimitUnit.CHARACTERS, "A command, a value and every other text.")
-NAME_LENGTH = InputLimit("name_length", 4096, LimitUnit.CHARACTERS, "An id, a role or a regular expression.")
-ROLES = InputLimit("roles", 1000, LimitUnit.ITEMS, "Roles in one list.")
-RESOURCES = InputLimit("resources", 500, LimitUnit.ITEMS, "Resources of a task, an executor or an operation.")
-RESERVATIONS = InputLimit("reservations", 100, LimitUnit.ITEMS, "Reservations of one resource.")
-RECONCILED = InputLimit("reconciled_tasks", 500_000, LimitUnit.ITEMS, "Tasks that one call asks about.")
-OPERATIONS = InputLimit("operations", 1000, LimitUnit.ITEMS, "Operations in one call.")
-TASKS = InputLimit("tasks", 1000, LimitUnit.ITEMS, "Tasks that one call launches.")
-OFFER_CONSTRAINTS = InputLimit("offer_constraints", 1000, LimitUnit.ITEMS, "Offer constraints of a framework.")
-FRAMEWORKS = InputLimit("frameworks", 10_000, LimitUnit.ITEMS, "All frameworks that have not ended.")
 
 LIMITED_FIELDS: dict[InputLimit, str] = {
     NAME_LENGTH: "FrameworkID.value AgentID.value OfferID.value OperationID.value FrameworkInfo.name "
@@ -46,8 +46,6 @@ LIMITED_FIELDS: dict[InputLimit, str] = {
 """By message and field. The unit says whether a limit is for the entries of a list or for each text in it."""
 _SUMMED = (TASKS, OFFER_CONSTRAINTS)
 """These count all of their lists in a call together."""
-
-MASTER_LIMITS = (*LIMITED_FIELDS, LIST_LENGTH, TEXT_LENGTH, FRAMEWORKS)
 
 
 class _FieldLimits(NamedTuple):

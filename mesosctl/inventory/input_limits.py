@@ -1,0 +1,26 @@
+"""Checks the names in `marathon.limits` and `mesos.master.limits`. A server does not start with an unknown one."""
+
+from __future__ import annotations
+
+from mesosctl.marathon_model.field_table import MARATHON_LIMITS
+from mesosctl.master_limits import MASTER_LIMITS
+from mesosctl.model import Cluster
+from mesosctl.settings.problem import nearest
+from mesosctl.settings.reader import SettingsReader
+
+
+def check(cluster: Cluster, reader: SettingsReader) -> None:
+    for path, chosen, limits in (
+        (("marathon", "limits"), cluster.marathon.limits, MARATHON_LIMITS),
+        (("mesos", "master", "limits"), cluster.mesos.master.limits, MASTER_LIMITS),
+    ):
+        if chosen and cluster.distribution != "bundled":
+            reader.complain(path, "only the bundled runtime has these limits", involved=(("distribution",),))
+        adjustable = [limit.name for limit in limits if not limit.is_fixed]
+        for name in (name for name in chosen if name not in adjustable):
+            reader.complain(
+                (*path, name),
+                f"`{name}` is not a limit that can be set",
+                expected=f"one of {', '.join(adjustable)}",
+                suggestion=nearest(name, adjustable),
+            )
