@@ -40,7 +40,7 @@ class Workload:
     def run(self, app: dict[str, object]) -> None:
         definition = self.cluster.inventory.with_name("app.json")
         definition.write_text(json.dumps(app))
-        self.cluster.mesosctl("app", "run", str(definition))
+        self.cluster.mesosctl("app", "run", str(definition), "--stable", "0")
 
     def tasks(self, app: str) -> dict[str, str]:
         """The hosts of an app's running tasks, by task id."""

@@ -51,11 +51,13 @@ TOUR = """
 0 selinux set: permissive --yes
 0 selinux show:
 0 secret set: token --raw
+0 secret set: token
+0 secret rollback: token
 0 secret list:
 0 secret remove: token --yes
-0 app run: app.yaml
+0 app run: app.yaml --stable 0
 0 app scale: web 2
-0 app update: web mem=48
+0 app update: web mem=48 --stable 0
 2 app restart: web --dry-run
 0 app apply: shop.yaml --stable 0
 1 app apply: crashing.yaml
@@ -135,7 +137,7 @@ def documents(lab: Lab, folder: Path) -> Iterator[str]:
             [sys.executable, "-m", "mesosctl", *arguments],
             cwd=folder,
             env=environment,
-            stdin=subprocess.DEVNULL,
+            input=rest,  # each `secret set` gets another value
             capture_output=True,
             text=True,
             timeout=600,
