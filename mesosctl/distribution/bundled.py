@@ -174,7 +174,7 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
 def _own_files() -> Iterator[tuple[str, Traversable]]:
     """The runtime, what it shares with the toolkit, and the package that both are in."""
     root = importlib.resources.files("mesosctl")
-    for module in ("__init__.py", "limits.py", "logins.py", "patterns.py"):
+    for module in ("__init__.py", "limits.py", "logins.py", "master_limits.py", "patterns.py"):
         yield f"mesosctl/{module}", root.joinpath(module)
     for package in ("marathon_model", "runtime"):
         yield from _tree(root.joinpath(package), f"mesosctl/{package}/")
