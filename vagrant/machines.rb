@@ -11,7 +11,7 @@ module Machines
     end
   end
 
-  LISTS = %w[masters zookeepers agents slaves marathons marathon ingresses ingress monitors monitoring].freeze
+  LISTS = %w[masters zookeepers zookeeper agents slaves marathons marathon ingresses ingress monitors monitoring].freeze
   ENTRY = /\A(?:(?<name>[^=]+)=)?(?:(?<user>.+)@)?(?<address>[^:@]+)(?::\d+)?\z/
 
   # Reads what mesosctl reads: anchors and merge keys, values that YAML takes for dates, and no key `ssh` at all.

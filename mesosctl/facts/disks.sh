@@ -19,7 +19,7 @@ if [ -n "$disk_work_dir" ]; then
 	disk_size "$disk_work_dir"
 	printf '%s\n' "$disk_paths" | while IFS= read -r _disk; do disk_size "$_disk"; done
 	printf '%s\n' "$disk_mounts" | while IFS= read -r _disk; do
-		[ -n "$_disk" ] && mountpoint -q "$_disk" || continue
+		mountpoint -q "$_disk" 2>/dev/null || continue
 		tell disk_mounted "$_disk"
 		disk_is_known "$_disk" ||
 			find "$_disk/" -mindepth 1 -maxdepth 1 ! -name lost+found | head -n 10 | sed "s|^|$n disk_entry |"

@@ -34,7 +34,7 @@ TOOLS = (
     Tool(("gzip",), "gzip", "gzip"),
     Tool(("find", "xargs"), "findutils", "findutils"),
     Tool(("cmp",), "diffutils", "diffutils"),
-    Tool(("su", "setsid", "findmnt", "nsenter", "unshare"), "util-linux", "util-linux"),
+    Tool(("su", "setsid", "findmnt", "mountpoint", "nsenter", "unshare"), "util-linux", "util-linux"),
     Tool(("useradd", "groupadd"), "passwd", "shadow-utils"),
     Tool(("xz",), "xz-utils", "xz", suffix=".xz"),
     Tool(("bzip2",), "bzip2", "bzip2", suffix=".bz2"),

@@ -23,6 +23,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, python_of
+from tests.unit.test_layers import SHARED
 
 PACKAGE = Path(mesosctl.__file__).parent
 HERE = Platform(
@@ -36,7 +37,7 @@ HERE = Platform(
 def imported(folder: Path) -> set[str]:
     """The modules that Python files import, by their full names."""
     found: set[str] = set()
-    for path in folder.rglob("*.py"):
+    for path in (*folder.rglob("*.py"), *folder.parent.glob(f"{folder.name}.py")):
         for node in ast.walk(ast.parse(path.read_text())):
             if isinstance(node, ast.Import):
                 found |= {name.name for name in node.names}
@@ -47,7 +48,7 @@ def imported(folder: Path) -> set[str]:
 
 def test_the_runtime_imports_nothing_of_the_toolkit_nor_the_toolkit_of_it() -> None:
     own = {name for name in imported(PACKAGE / "runtime") if name.split(".")[0] == "mesosctl"}
-    assert {name.split(".")[1] for name in own} <= {"runtime", "limits", "logins", "marathon_model", "patterns"}
+    assert {name.split(".")[1] for name in own} <= {"runtime", *SHARED}
     for folder in PACKAGE.iterdir():
         if folder.is_dir() and folder.name != "runtime":
             assert {name for name in imported(folder) if name.startswith("mesosctl.runtime")} == set(), folder.name
@@ -55,7 +56,8 @@ def test_the_runtime_imports_nothing_of_the_toolkit_nor_the_toolkit_of_it() -> N
 
 def test_runtime_imports_match_the_bundle_and_pyproject() -> None:
     packages = metadata.packages_distributions()
-    outside = {name.split(".")[0] for name in imported(PACKAGE / "runtime")} - sys.stdlib_module_names - {"mesosctl"}
+    names = imported(PACKAGE / "runtime").union(*(imported(PACKAGE / name) for name in SHARED))
+    outside = {name.split(".")[0] for name in names} - sys.stdlib_module_names - {"mesosctl"}
     wanted = {packages[name][0] for name in outside}
     assert set(dependencies.DIRECT) <= wanted <= dependencies.needed(HERE).found.keys()
     project = tomllib.loads((PACKAGE.parent / "pyproject.toml").read_text())["project"]

@@ -125,13 +125,14 @@ class TestEndings:
         assert done.returncode == ExitCode.USAGE
         assert "did you mean plan?" in done.stderr
 
-    @pytest.mark.parametrize(
-        "words", [("restart",), ("rest",), ("app", "deploy"), ("app", "destory"), ("keys", "revok")]
-    )
+    @pytest.mark.parametrize("words", [("restart",), ("rest",), ("app", "destory"), ("keys", "revok")])
     def test_destructive_commands_are_never_suggested(self, words: tuple[str, ...]) -> None:
         done = run(*words)
         assert done.returncode == ExitCode.USAGE
         assert "did you mean" not in done.stderr.lower()
+
+    def test_deploy_leads_to_apply_although_it_resembles_destroy(self) -> None:
+        assert "did you mean apply?" in run("app", "deploy").stderr
 
     def test_no_inventory(self, tmp_path: Path) -> None:
         done = subprocess.run(

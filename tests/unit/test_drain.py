@@ -48,6 +48,7 @@ def app(places, *constraints, **fields):
 
 def marathon(*apps, pods=(), deployments=()):
     return SimpleNamespace(
+        url="http://marathon",
         apps=lambda embed: [ShownSpec(msgspec.convert(app, AppAnswer), app) for app in apps],
         pods=lambda: [ShownSpec(msgspec.convert(pod, PodAnswer), pod) for pod in pods],
         deployments=lambda: [msgspec.convert({"id": "d", **running}, DeploymentAnswer) for running in deployments],

@@ -65,7 +65,7 @@ def test_of_an_app(words: list[str], code: ExitCode, said: str) -> None:
     with serving(lambda *_: (200, {"app": {"id": "/web", "cmd": "serve", "instances": 1}})) as asked:
         done = run("app", *words, "--dry-run", "--marathon", asked.url)
     assert (done.returncode, done.stdout.strip()) == (code, said), done.stderr
-    assert {method for method, *_ in asked.requests} == {"GET"}
+    assert {(method, path) for method, path, *_ in asked.requests if method != "GET"} == {("POST", "/v2/verdict")}
 
 
 @pytest.mark.parametrize("words", ["init -n -o new.yaml 192.0.2.1", "render -n out", "exec -n true", "dev -n"])

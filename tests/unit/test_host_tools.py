@@ -109,7 +109,7 @@ def test_a_pre_release_of_python_is_pointed_out() -> None:
 def test_needrestart_leaves_the_clusters_services_alone() -> None:
     assert needrestart.resources(CLUSTER, HOST, assumed("debian")) == []
     [file] = needrestart.resources(
-        CLUSTER, replace(HOST, roles=frozenset(Role)), replace(assumed("debian"), needrestart=True)
+        CLUSTER, replace(HOST, roles=frozenset(Role), with_names=True), replace(assumed("debian"), needrestart=True)
     )
     units = [f"{component.service}.service" for component in COMPONENTS if component.role is not Role.MONITORING]
     program = file.content + 'for $u (@ARGV) { $u =~ $_ and print "$u " for keys %{$nrconf{override_rc}} }'

@@ -135,20 +135,20 @@ def test_nothing_is_done_before_it_is_stored() -> None:
 def slow() -> World:
     """Each look at the clock takes a millisecond."""
     world = World()
-    seconds = itertools.count(world.clock.monotonic(), 0.001)
-    world.clock.monotonic = lambda: next(seconds)  # type: ignore[method-assign]
+    monotonic, spent = world.clock.monotonic, itertools.count(0, 0.001)
+    world.clock.monotonic = lambda: monotonic() + next(spent)  # type: ignore[method-assign]
     return world
 
 
 def test_others_have_their_turn_while_many_instances_begin_and_end(slow: World) -> None:
     slow.put({**SLEEP, "instances": 250}, *({**SLEEP, "id": f"app-{number}"} for number in range(30)))
     assert len(slow.marathon.instances()) < 280
-    slow.clock.advance(0)
+    slow.clock.advance(1)  # the reconciler rests after a long turn
     assert len(slow.marathon.instances()) == 280
 
     slow.put({**SLEEP, "instances": 10}, force=True)
     assert len(slow.marathon.instances("/sleep")) > 10
-    slow.clock.advance(0)
+    slow.clock.advance(1)
     assert len(slow.marathon.instances("/sleep")) == 10
 
 

@@ -81,7 +81,11 @@ def test_a_secret_opens_with_the_recorded_key(backup, marathon_state):
 
 
 def test_a_job_keeps_its_schedule_and_its_state(marathon_state):
-    stored = JobArchive(marathon_state).snapshot()
+    archive = JobArchive()
+    for key, value in marathon_state.items():
+        if key.startswith((records.JOB, records.JOB_STATE)):
+            archive.load(key, value)
+    stored = archive.snapshot()
     (schedule,) = stored.jobs["shop.dump"].schedules
     assert (schedule.cron, schedule.timezone) == ("30 2 * * *", "Europe/Berlin")
     assert list(stored.states) == ["shop.dump"]

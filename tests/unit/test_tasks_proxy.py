@@ -148,7 +148,7 @@ def test_docker_variables_where_the_unit_or_script_reads_them() -> None:
     facts = replace(assumed("redhat"), docker_unit_files=("/etc/sysconfig/docker",))
     block = content(resources(cluster(), facts), "block proxy in /etc/sysconfig/docker")
     assert block.startswith('HTTP_PROXY="http://')
-    assert "block proxy in /etc/sysconfig/docker" not in resources(cluster(), assumed("redhat"))
+    assert "block proxy in /etc/sysconfig/docker" not in resources(cluster(), replace(facts, docker_unit_files=()))
     script = resources(cluster(), replace(assumed("debian"), init="script"))
     assert content(script, "block proxy in /etc/default/docker").startswith("export HTTP_PROXY=")
 
