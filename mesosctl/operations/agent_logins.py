@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
@@ -12,6 +13,7 @@ from mesosctl.operations.context import Context
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
 from mesosctl.tasks.mesos import logins, shared_login
+from mesosctl.tasks.refusal import Refusal, some
 
 STAGE = Stage("logins", "Logins that the masters accept", ())
 
@@ -36,12 +38,37 @@ def masters_to_tell(context: Context) -> list[Host]:
 
 
 def dropped_agents(context: Context) -> list[str]:
-    """The addresses of agents that the selected masters know and the inventory does not. A bootstrap cuts them off."""
+    """The addresses of agents that this run's masters know and the inventory does not. A bootstrap cuts them off."""
     cluster = context.cluster
-    masters = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
+    written = (*context.limit.hosts, *masters_to_tell(context))
+    masters = [context.facts[host.name] for host in written if host.name in context.facts]
     known = {address for facts in masters if shared_login.knows_logins(facts) for address in facts.identity.agents}
     declared = {*cluster.lost_hosts, *(host.address for host in cluster.hosts)}
     return sorted(known - declared) if logins.agents_have_own(cluster) else []
+
+
+def cut_off_tasks(context: Context) -> list[Refusal]:
+    """Refuses to cut off connected agents that run tasks. An agent that is dead or empty has nothing to lose."""
+    from mesosctl.clients.master import is_of  # most runs ask no API
+
+    try:
+        with context.apis() as apis:
+            agents, tasks = apis.master().agents(), apis.master().tasks()
+    except MesosctlError:
+        return []  # this run may be what repairs the masters
+    refusals = []
+    for agent in agents:
+        may_be_alive = agent.connected or agent.deactivated  # a draining agent is reported as inactive
+        if not may_be_alive or any(is_of(agent, host) for host in context.cluster.hosts):
+            continue
+        if running := [task.id for task in tasks if task.agent_id == agent.id]:
+            what = (
+                "the inventory no longer has this agent, so the masters would cut it off. "
+                f"These tasks would keep running outside the cluster: {some(running, 'tasks')}"
+            )
+            fix = f"put the host back into the inventory, and run: mesosctl remove {agent.hostname}"
+            refusals.append(Refusal(id="agent-removed", where=agent.hostname, what=what, fix=fix, may_be_accepted=True))
+    return refusals
 
 
 def ending_shared(context: Context) -> list[Step]:

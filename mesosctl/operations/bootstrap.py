@@ -10,6 +10,7 @@ from mesosctl.operations import agent_logins, hooks, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.preconditions import data_intact
+from mesosctl.operations.refusals import refuse
 from mesosctl.operations.removals import SOFTWARE
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
@@ -48,6 +49,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
                 f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
             )
         if dropped := agent_logins.dropped_agents(context):
+            refuse(agent_logins.cut_off_tasks(context), context.accepted)
             context.events.say(f"The inventory has no agent at {host_list(dropped, 60)}; the masters will refuse it.")
         may_upgrade = _installs(context) and implicit.is_possible(context)
         # The masters get the logins before the run makes its safety checks, so a dry run has to make them first.

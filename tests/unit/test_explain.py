@@ -23,6 +23,7 @@ def test_every_check_refusal_and_cause_is_explained():
 def test_a_refusal_is_explained_with_its_remedy_and_without_markup():
     assert output("agent-removed") == (
         "Safety checks Why it is refused: A host would lose the role `agent`, and its tasks would end. "
+        "In a secured cluster, also an agent with tasks that is missing from the inventory. "
         "What to do: `mesosctl drain HOST` first, or `mesosctl remove HOST`."
     )
 
