@@ -19,6 +19,7 @@ from mesosctl.operations.agent_logins import Revoked, revoked_with
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.drain import TIMEOUT
 from mesosctl.operations.remove import Departure, FinishDeparture
+from mesosctl.text import printable
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -101,6 +102,10 @@ def show_departure(plan: Departure, session: Session) -> None:
     outcome.note(**holdings_document(plan.holdings))
     for line in (*task_lines(plan.unplanned_tasks), *deletion_lines(plan.holdings)):
         click.echo(line)
+    for app in plan.stranded_apps:
+        click.echo(f"  {printable(app)} will keep waiting for its volume on {name}, instead of starting elsewhere")
+    if plan.stranded_apps:
+        click.echo("    to start with empty volumes, destroy such an app and run it again")
     if host.has(Role.ZOOKEEPER):
         click.echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
     if host.has(Role.INGRESS):

@@ -53,6 +53,11 @@ class Departure(Plan):
         tasks = (task for agent in self.holdings for task in agent.tasks)
         return [task for task in tasks if task.app not in apps and task.framework not in frameworks]
 
+    @property
+    def stranded_apps(self) -> list[str]:
+        """Apps with a live volume on the host. Marathon waits for it, because the agent is not marked as gone."""
+        return sorted({volume.app for agent in self.holdings for volume in agent.volumes if volume.app})
+
 
 @dataclass
 class Remove(Operation[Departure, Outcome]):
