@@ -120,8 +120,10 @@ def cidr(text: str) -> str:
 def directory(text: str) -> str:
     """An absolute path on a host, without `.` and `..`, shortened."""
     parts = [part for part in text.split("/") if part]
-    if not text.startswith("/") or not parts or any(part in (".", "..") for part in parts):
+    if not text.startswith("/") or any(part in (".", "..") for part in parts):
         raise Wrong
+    if not parts:
+        raise Wrong("/ belongs to the operating system", expected="a directory below it")
     return "/" + "/".join(parts)
 
 
@@ -219,6 +221,9 @@ class ProxyAddressKind(ScalarKind):
 
     def parse(self, text: str) -> ProxyAddress:
         match = re.fullmatch(r"(?:([A-Za-z][A-Za-z0-9+.-]*)://)?(?:(.*)@)?([^@/?#]*)/?", text)
+        if not match and re.search(r"\.pac$|/wpad\.dat$", text, re.IGNORECASE):
+            expected = "the proxy that the file names after PROXY, as http://HOST:PORT/"
+            raise Wrong("this is the address of a PAC file, which the hosts' tools cannot read", expected=expected)
         if not match:
             raise Wrong
         scheme, credentials, server = match[1], match[2], match[3]

@@ -15,6 +15,7 @@ _ENTRY = (
     r"(?P<address>\[[^\]]+\]|[^:@/=]+)"
     r"(?::(?P<peer>[0-9]{4,5}):(?P<election>[0-9]{4,5})|:(?P<port>[0-9]{1,5}))?(?P<path>/[A-Za-z][\w./-]*)?"
 )
+_RANGE = r"(?:[0-9]+\.){3}[0-9]+-[0-9.]+"
 
 
 class HostEntry(NamedTuple):
@@ -49,6 +50,8 @@ def parse(text: str) -> HostEntry:
     ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []
     if not match or not all(1 <= port <= 65535 for port in ports):
         raise Wrong
+    if re.fullmatch(_RANGE, match["address"]):  # it has the syntax of a host name
+        raise Wrong(f"`{match['address']}` is a range of addresses; list each host")
     return HostEntry(
         address=_part(form.ADDRESS, match["address"]),
         name=_part(form.HOST_NAME, match["name"]) if match["name"] else None,

@@ -22,6 +22,7 @@ LITERAL = "literal"
 PLAIN_TEXT = "the inventory contains a secret in plain text"
 """The message of a warning."""
 _VARIABLE = re.compile(r"\$\{([A-Za-z_][A-Za-z0-9_]*):-([^}]*)\}")
+_SHELL_VARIABLE = re.compile(r"\$[A-Z_][A-Z0-9_]*|\$\{[A-Za-z_][A-Za-z0-9_]*\}")
 _SECRET_WORD = re.compile(r'credential|secret|passw|keytab|token|api_?key|"auth"', re.IGNORECASE)
 MAX_SIZE = 64 * 1024
 MARATHON_SECRETS = ("http_credentials", "mesos_authentication_secret", "ssl_keystore_password")
@@ -124,6 +125,8 @@ def literal(
     if not _one_line(value):
         return reader.error(mark, f"`{path[-1]}` has more than one line of text", expected=SecretKind.expected)
     reader.warning(mark, PLAIN_TEXT, expected=expected)
+    if _SHELL_VARIABLE.fullmatch(value):
+        reader.warning(mark, "this secret looks like a variable, but is used as it is written", expected=expected)
     return Secret(LITERAL, value)
 
 

@@ -329,3 +329,8 @@ def test_warnings_name_what_tools_cannot_express() -> None:
     ):
         assert part in text
     assert proxy.warnings(cluster(http=None, https=None, ftp=None)) == []
+
+
+def test_a_proxy_for_http_alone_gets_a_warning():
+    assert "proxy.https is not set" in "\n".join(proxy.warnings(cluster(https=None)))
+    assert "proxy.https is not set" not in "\n".join(proxy.warnings(cluster()))

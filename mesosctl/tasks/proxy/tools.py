@@ -127,6 +127,8 @@ def warnings(cluster: Cluster) -> list[str]:
     if not proxy.configured:
         return []
     found = no_proxy.warnings(cluster)
+    if proxy.http and not proxy.https:
+        found.append("proxy.https is not set, so Docker will reach registries without the proxy; set it too")
     tls = [str(url) for url in (proxy.http, proxy.https, proxy.ftp) if url and url.scheme == "https"]
     if tls and (tools.wget or tools.git):
         found.append(f"wget and git:// cannot speak TLS to a proxy ({tls[0]}): most proxies are reached with http://")
