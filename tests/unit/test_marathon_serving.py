@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
+from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.marathon_model.answers.release import PATIENCE, release_failure
 from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, route_key
@@ -161,6 +162,26 @@ def test_tasks_that_do_not_listen_get_time_to_start_and_then_fail_the_release() 
     assert (cluster.diagnosis.cause, cluster.failure) == ("tasks-unreachable", "")
     cluster.keep_reporting(1, *cluster.refusals())
     assert cluster.failure.endswith("the ingress on h2 cannot connect to its tasks: connection refused")
+
+
+@pytest.mark.parametrize(("container_port", "is_probed"), [(80, True), (0, False)])
+def test_a_port_that_the_container_declares_is_probed_without_labels(container_port: int, is_probed: bool) -> None:
+    cluster = Cluster()
+    container = {"type": "DOCKER", "docker": {"image": "a"}, "portMappings": [{"containerPort": container_port}]}
+    cluster.put({"id": "/web", "container": container, "networks": [{"mode": "container/bridge"}]})
+    owned = cluster.marathon.routes.apps["/web"]
+    assert cluster.marathon.routes.live(owned, owned.exposure.routes[0]).revision.probed is is_probed
+
+
+def test_an_app_that_answers_at_no_url_gets_no_tick_even_if_it_requires_none() -> None:
+    cluster = Cluster()
+    cluster.deploy({})
+    assert not AppAccess(urls=cluster.diagnosis.urls).doubts
+    for host in ("h1", "h2"):
+        cluster.report(host, *cluster.refusals())
+    (doubt,) = AppAccess(urls=cluster.diagnosis.urls).doubts
+    assert doubt.startswith("tcp://h1.example:10001 does not answer: ")
+    assert not cluster.diagnosis.symptoms
 
 
 def test_one_unreachable_task_of_two_and_a_missing_certificate_are_warnings() -> None:

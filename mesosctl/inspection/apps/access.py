@@ -53,6 +53,15 @@ class AppAccess:
         unserved = (url for url in self.urls if url.state == UrlState.NOT_SERVED)
         return [url for url in unserved if url.required or url.reason == UrlReason.OTHER_GROUP]
 
+    @property
+    def doubts(self) -> tuple[str, ...]:
+        """An app that asks for no URL fails no release by answering at none. It is not known to work, either."""
+        closed = [url for url in self.urls if url.reason == UrlReason.TASKS_UNREACHABLE]
+        if not closed or self.served or self.unserved:
+            return ()
+        advice = "it must listen on all addresses, at its containerPort. If it starts slowly, add a health check"
+        return (f"{closed[0].url} does not answer: {closed[0].message}; {advice}",)
+
 
 def access_of(marathon: MarathonClient, cluster: Cluster | None, id: str) -> AppAccess:
     """The inventory is optional."""

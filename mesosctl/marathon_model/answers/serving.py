@@ -81,7 +81,7 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     tasks: str
     """In a report, empty until the host has tried to connect to each of them."""
     probed: bool = False
-    """Whether hosts try that. They leave alone a port that neither a label nor a health check refers to."""
+    """Whether hosts try that. They leave alone a port without a label, a health check or a `containerPort`."""
 
 
 def route_key(app_id: str, port_index: int) -> str:

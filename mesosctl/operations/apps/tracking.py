@@ -153,13 +153,14 @@ class DeploymentTracker:
         for id in ids:
             report = AppReport(id=id, reached=reached)
             if app := self.last.apps.get(id):
+                access = access_of(self.connection.marathon, self.connection.cluster, id)
                 report = AppReport(
                     id=id,
                     reached=reached,
                     state=app,
                     addresses=self._addresses(app),
-                    access=access_of(self.connection.marathon, self.connection.cluster, id),
-                    doubts=tuple(self._doubts(app)),
+                    access=access,
+                    doubts=(*self._doubts(app), *access.doubts),
                 )
             self._reports.append(report)
             self.emit(report)

@@ -74,7 +74,7 @@ class RouteTable:
         port = None if owned.holder(requested, f"port {requested.port}") else requested.port
         layout = _replace(requested, hosts=hosts, port=port)
         upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
-        revision = RouteRevision(_digest(layout), _digest(upstreams), layout.checked or has_labels(owned.app))
+        revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(owned.app, layout))
         return LiveRoute(_replace(layout, instances=owned.app.instances, upstreams=upstreams), revision)
 
     def _settle_claims(self) -> dict[str, AppRoutes]:
@@ -111,6 +111,14 @@ class RouteTable:
 def _seniority(app: App) -> tuple[bool, str, str]:
     """Settles conflicts from before the cluster had an ingress. Later ones are refused."""
     return not has_labels(app), app.versionInfo.lastConfigChangeAt if app.versionInfo else app.version, app.id
+
+
+def _is_probed(app: App, route: IngressRoute) -> bool:
+    """Whether the definition says that the program listens at this port. Apps get a port that many never use."""
+    if route.checked or has_labels(app):
+        return True
+    port = app.ports[route.index]
+    return isinstance(port, PortMapping) and port.containerPort != 0
 
 
 def _address(instance: Instance, index: int) -> tuple[str, int] | None:
