@@ -155,6 +155,34 @@ def test_old_instances_that_hold_the_room_are_named() -> None:
     assert told(world)[2] == "needs 1 CPU; the largest offer has 0.5; the old instances still hold their resources"
 
 
+@pytest.mark.parametrize(
+    ("fields", "advice"),
+    [
+        ({"mem": 134217728}, "mem and disk are in MB"),
+        ({"portDefinitions": [{"port": 80}], "requirePorts": True}, "let the agent choose the host port"),
+        ({"mem": 1030}, "lower minimumHealthCapacity"),
+    ],
+)
+def test_stopping_old_instances_is_advised_only_if_that_can_make_room(fields: dict[str, Any], advice: str) -> None:
+    world = World()
+    world.put(APP)
+    launch(world)
+    world.put({"id": "a"} | fields)
+    world.clock.advance(1)
+    world.offer(resources="cpus:4;mem:1024;ports:[31000-31009]")
+    (symptom,) = diagnosis(world).symptoms or ()
+    assert advice in symptom.fix
+    assert ("old instances" in symptom.reason) == ("old instances" in symptom.fix)
+
+
+def test_an_unanswered_check_points_to_the_port() -> None:
+    world = World()
+    world.put(APP | {"healthChecks": [CHECK]})
+    launch(world)
+    (symptom,) = diagnosis(world).symptoms or ()
+    assert "on all addresses, at the port of its definition" in symptom.fix
+
+
 def progress(world: World) -> tuple[str, bool, str]:
     deploying = diagnosis(world).deploying
     assert deploying

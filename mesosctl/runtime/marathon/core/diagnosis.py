@@ -26,9 +26,9 @@ from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import Obstacle, obstacle
+from mesosctl.runtime.marathon.core.obstacles import Obstacle, may_be_freed, obstacle
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
-from mesosctl.runtime.marathon.core.symptoms import LACK_OF_ROOM, Symptoms, describe_unserved, unserved
+from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
 
 OFFER_SECONDS = 10.0
 """An instance that has seen no offer for this long is waiting; before, it is merely starting."""
@@ -243,8 +243,9 @@ class Diagnoser:
             blocked = obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
         else:
             blocked = Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
-        if counts.old and blocked.cause in LACK_OF_ROOM:
-            blocked = blocked._replace(message=f"{blocked.message}; the old instances still hold their resources")
+        if counts.old and may_be_freed(blocked, app, _old_definitions(app, active)):
+            message = f"{blocked.message}; the old instances still hold their resources"
+            blocked = blocked._replace(message=message, held_by_old=True)
         details = WaitingInstances(
             instances=len(queued) + len(lost),
             seconds=self._seconds_since(min(instance.since for instance in (*queued, *lost))),
@@ -273,6 +274,12 @@ class Diagnoser:
 
     def _seconds_since(self, moment: float) -> int:
         return max(0, round(self._clock.now() - moment))
+
+
+def _old_definitions(app: RunSpec, active: Sequence[Instance]) -> list[RunSpec]:
+    """One for each launched instance of an earlier configuration."""
+    launched = (instance.app for instance in active if instance.task)
+    return [spec for spec in launched if config_version(spec) != config_version(app)]
 
 
 def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:

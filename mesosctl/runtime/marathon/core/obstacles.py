@@ -39,6 +39,8 @@ class Obstacle(NamedTuple):
     message: str
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
+    held_by_old: bool = False
+    """Whether stopping the old instances may remove it."""
 
 
 def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
@@ -64,6 +66,22 @@ def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgen
         f"the largest offer{among} has {largest}" if lacking else f"no single offer{among} has everything it needs"
     )
     return Obstacle("resources", f"needs {needs}; {offered}", matches, shortages)
+
+
+def may_be_freed(blocked: Obstacle, app: RunSpec, old: Sequence[RunSpec]) -> bool:
+    """Whether the old instances, which run these definitions, hold enough of what the app lacks."""
+    if not old:
+        return False
+    if blocked.cause == "ports":
+        fixed = set(filter(None, app.host_ports))
+        return not fixed or any(fixed.intersection(spec.host_ports) for spec in old)
+    if blocked.cause == "resources":
+        held = [demand for spec in old for demand in demands(spec)]
+        return all(
+            shortage.needed <= round(shortage.largest_offer + sum(getattr(part, shortage.resource) for part in held), 3)
+            for shortage in blocked.shortages
+        )
+    return blocked.cause == "no-offers"
 
 
 def _amount(shortage: Shortage) -> str:

@@ -19,8 +19,6 @@ from mesosctl.runtime.marathon.core.task_info import run_by_agent
 
 LISTEN_SECONDS = 30.0
 """How long a task without a health check may take to listen at its port."""
-LACK_OF_ROOM = ("resources", "ports", "no-offers")
-"""The causes of waiting that stopping an old instance may remove."""
 _DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
 _CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
 _FIXES: dict[str, str] = {
@@ -31,6 +29,7 @@ _FIXES: dict[str, str] = {
         "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check"
     ),
 }
+_SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
 class Symptoms:
@@ -73,7 +72,7 @@ class Symptoms:
         ]
         symptoms += self._unproven_health(app, running, turn)
         if obstacle:
-            symptoms += self._placement(app, diagnosis, obstacle, turn)
+            symptoms += self._placement(app, obstacle, turn)
         if running and (url := unserved(diagnosis.urls)):
             symptoms.append(self._not_served(app, url, running))
         return tuple(symptoms)
@@ -103,7 +102,7 @@ class Symptoms:
             task_id=instance.id if isinstance(app, Pod) else instance.task_id,
             host=instance.agent.host,
             agent_id=instance.agent.id,
-            fix="if it needs longer to start, set gracePeriodSeconds in its health check",
+            fix=_health_fix(checks),
         )
 
     def _seconds_unproven(self, instance: Instance) -> float:
@@ -116,16 +115,12 @@ class Symptoms:
         ]
         return max(relapses, default=now - instance.since)
 
-    def _placement(
-        self, app: RunSpec, diagnosis: Diagnosis, obstacle: Obstacle, turn: AppTurn | None
-    ) -> Iterator[Symptom]:
+    def _placement(self, app: RunSpec, obstacle: Obstacle, turn: AppTurn | None) -> Iterator[Symptom]:
         lasted = self._standstill(app.id)
         if turn and lasted:
             lasted = min(lasted, self._deployment_standstill(turn.deployment))
-        fix = ""
-        if diagnosis.instances.old and obstacle.cause in LACK_OF_ROOM:
-            fix = "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
         if lasted:
+            fix = _placement_fix(app, obstacle)
             yield Symptom(kind=SymptomKind.PLACEMENT, reason=obstacle.message, seconds=_rounded(lasted), fix=fix)
 
     def _standstill(self, app_id: str) -> float:
@@ -192,8 +187,32 @@ def _crashes(failing: FailingInstances) -> Symptom:
         task_id=failing.task_id,
         host=failing.host,
         agent_id=failing.agent_id,
-        fix="raise mem, or make the app use less" if failing.out_of_memory else "",
+        fix=_crash_fix(failing),
     )
+
+
+def _crash_fix(failing: FailingInstances) -> str:
+    if failing.out_of_memory:
+        return "raise mem, or make the app use less"
+    if failing.exit_status == 0:
+        return "the program must stay in the foreground; run one that is meant to end as a job"
+    return ""
+
+
+def _placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
+    if obstacle.held_by_old:
+        return "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
+    if obstacle.cause == "resources":
+        return "request less (mem and disk are in MB), or add an agent; see: mesosctl nodes"
+    if obstacle.cause == "ports" and any(app.host_ports):
+        return "let the agent choose the host port (0); for a fixed address, use a host name or a service port"
+    return ""
+
+
+def _health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
+    if any(isinstance(check, AppHealthCheck) and check.protocol != "COMMAND" for check in checks):
+        return f"the app must answer on all addresses, at the port of its definition; {_SLOW_START}"
+    return _SLOW_START
 
 
 def _health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
