@@ -29,6 +29,7 @@ from mesosctl.inspection.apps.logs import TaskLogs
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.marathon_model import app_json, parse_app
+from mesosctl.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
 from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.text import printable
@@ -388,3 +389,12 @@ def test_app_commands_print_only_through_the_filter() -> None:
 def test_a_question_names_its_cluster_once() -> None:
     assert about("prod", "Destroy /prod/web?") == "Cluster prod: Destroy /prod/web?"
     assert about("prod", "Upgrade prod?") == "Upgrade prod?"
+
+
+def test_an_app_that_is_not_sent_is_promised_no_restart() -> None:
+    marathon = Stored(shown(portDefinitions=[{"port": 80}]))
+    moved = Consequences("/web", "app", "replace", restarts=1, ports=GainedAndLost(gained=("10000",)))
+    marathon.verdict = lambda _: Verdict(consequences=(moved,))
+    plan = planned(marathon, {"id": "/web", "cmd": "serve", "portDefinitions": [{"port": 0}]})
+    assert not plan.pending
+    assert plan.verdict.consequences == (Consequences("/web", "app", "none"),)

@@ -6,6 +6,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import field, replace
 from typing import TypeVar
 
+from msgspec import structs
+
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
@@ -15,7 +17,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import old_values
 from mesosctl.marathon_model import absolute, parent
-from mesosctl.marathon_model.answers.verdict import Change
+from mesosctl.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
 from mesosctl.operations.apps.secret_undo import SecretUndo
 
@@ -110,6 +112,7 @@ def completed(
     )
     sources = {member.id: member.source for member in tree.members}
     plan = admitted(plan, connection, change, command=command, accepted=accepted, sources=sources)
+    plan = replace(plan, verdict=_as_sent(plan.verdict, plan.of_kind(ChangeKind.NONE)))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
     connection.refuse_images(change.after for change in plan.released)
@@ -131,6 +134,16 @@ def completed(
         old_secrets=old_secrets,
         secret_undo=SecretUndo.plan(connection.marathon, restarted),
     )
+
+
+def _as_sent(verdict: Verdict, unchanged: Sequence[SpecChange]) -> Verdict:
+    """An app that matches its file is not sent. So it keeps even a service port that Marathon would not assign."""
+    ids = {change.id for change in unchanged}
+    consequences = tuple(
+        structs.replace(effect, action="none", restarts=0, ports=GainedAndLost()) if effect.id in ids else effect
+        for effect in verdict.consequences
+    )
+    return structs.replace(verdict, consequences=consequences)
 
 
 def _judged_groups(tree: DesiredTree, changes: Sequence[GroupChange]) -> Iterator[Spec]:
