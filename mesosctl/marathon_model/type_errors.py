@@ -24,6 +24,7 @@ _EXPECTED = {
 }
 _CODES = frozenset({*_EXPECTED, "error.max", "error.unknown.enum.literal"})
 _MEGABYTES = "write a number of MB, without a unit: 512"
+_VARIABLE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
 _FORMS = {
     **dict.fromkeys(("mem", "disk", "size"), _MEGABYTES),
     "cpus": "write a number of cores, without quotes or a unit: 0.5",
@@ -50,7 +51,8 @@ def explain(violation: Violation, sent: object) -> Violation:
     """The violation for people. `sent` is the JSON that was refused."""
     path, code = violation.path, violation.message
     if code == "error.path.missing":
-        return replace(violation, message="is missing")
+        is_variable = path.endswith(("/env/secret", "/environment/secret"))
+        return replace(violation, message="is missing", fix=_VARIABLE if is_variable else violation.fix)
     if code not in _CODES:
         return violation
     steps = re.findall(r"[^/()]+", path)

@@ -430,6 +430,9 @@ def _unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Viol
 
 # Groups.
 
+_CREATE_AGAIN = "destroy it and create it again, after you have saved the data of its volumes (docs/volumes.md)"
+_RAISE_LIMIT = "to let it use more, keep this value and set resourceLimits.{}; or " + _CREATE_AGAIN
+
 
 def validate_group(root: Group, before: Group | None = None) -> list[Violation]:
     """Everything that is wrong with the tree, and with its change from `before`."""
@@ -457,7 +460,8 @@ def _resident_change(old: RunSpec, new: RunSpec) -> Iterator[Violation]:
         return
     for (path, what, before), (_, _, after) in zip(_reserved(old), _reserved(new), strict=True):
         if before != after:
-            yield Violation(path, f"the {what} of {new.id}, which is resident, cannot be changed")
+            fix = _RAISE_LIMIT.format(path[1:]) if path in ("/cpus", "/mem") else _CREATE_AGAIN
+            yield Violation(path, f"the {what} of {new.id}, which is resident, cannot be changed", fix=fix)
 
 
 def _reserved(spec: RunSpec) -> Iterator[tuple[str, str, object]]:

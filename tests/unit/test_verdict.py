@@ -77,6 +77,7 @@ async def judged(api: Api, login: str, change: Change) -> Verdict:
         (web({"docker": {"image": "a", "tag": "2"}}), "unknown-field", "/container/docker/tag", "image"),
         (web({"portMappings": [{"port": 80}]}), "unknown-field", "/container/portMappings(0)/port", "containerPort"),
         (web(healthChecks=[{"retries": 9}]), "unknown-field", "/healthChecks(0)/retries", "maxConsecutiveFailures"),
+        (web(healthChecks=[{"periodSeconds": 5}]), "unknown-field", "/healthChecks(0)/periodSeconds", "intervalSec"),
         (pod("/p") | {"replicas": 2}, "unknown-field", "/replicas", "scaling.instances"),
         (pod("/p", env={"A": "b"}), "unknown-field", "/containers(0)/env", "environment"),
         (web(networks=None), "dropped-field", "/container/portMappings", "container/bridge"),
@@ -105,6 +106,9 @@ async def judged(api: Api, login: str, change: Change) -> Verdict:
         (web({"volumes": [DATA]}), "unknown-volume", "/container/volumes(0)/containerPath", "absolute path"),
         (app("/a", cmd="serve $PORT1"), "unknown-reference", "/cmd", "$PORT0"),
         (web(env={"KEY": "${API_KEY}"}), "unknown-reference", "/env(KEY)", "secret"),
+        (web(env={"DB": "redis://:${PASSWORD}@db"}), "unknown-reference", "/env(DB)", "PASSWORD is not substituted"),
+        (web({"docker": {"image": "web:${TAG}"}}), "unknown-reference", "/container/docker/image", "envsubst"),
+        (web({"docker": {"image": "web:{{ .tag }}"}}), "unknown-reference", "/container/docker/image", "{{ .tag }}"),
         (web(dependencies=["databse"]), "unknown-reference", "/dependencies", "/shop/database"),
     ],
 )
@@ -126,6 +130,7 @@ def test_a_probable_mistake_is_named_with_its_cure(definition: Json, code: str, 
         (web(ports=["8080:80"]), "/ports(0)", "portMappings"),
         (web(env=["A=b"]), "/env", "quotes"),
         (web(env={"WORKERS": 4}), "/env(WORKERS)", "quotes"),
+        (web(env={"KEY": {"valueFrom": {}}}), "/env/secret", "{secret: NAME}"),
         (web(cmd=["nginx"]), "/cmd", "args"),
         (web({"volumes": ["data:/data"]}), "/container/volumes(0)", "persistent"),
         (web(killSelection="OLD"), "/killSelection", "OLDEST_FIRST, YOUNGEST_FIRST"),
@@ -145,6 +150,7 @@ def test_a_value_in_another_tools_form_is_refused_with_ours(definition: Json, fi
         (web({"volumes": [DATA]}, cmd="serve $MESOS_SANDBOX/db-data"), []),
         (web({"volumes": [mount("a.conf", "RO")]}, fetch=[{"uri": "https://example.com/a.conf"}]), []),
         (web(ports=[10000], portDefinitions=[{"port": 10000}]), []),  # as Marathon 1.4 exports it
+        (web(env={"SCRIPT": "echo ${GREETING} twice"}), []),
         (web(team="shop"), ["/team"]),
         (web(replicas=1, restart="always"), ["/replicas", "/restart"]),
         (web(dependencies=["/later"]), ["/dependencies"]),
@@ -164,6 +170,13 @@ def test_only_a_mistake_that_the_change_introduces_is_held_against_it() -> None:
     unchanged, upgraded = previewed(wrong, stored), previewed(wrong | {"cpus": 2}, stored)
     assert (unchanged.mistakes, len(unchanged.warnings), unchanged.consequences[0].action) == ((), 2, "none")
     assert [mistake.field for mistake in upgraded.mistakes] == ["/replicas"]
+
+
+def test_a_resident_app_is_told_how_it_can_get_more_memory() -> None:
+    stored = web({"volumes": [DATA, mount("db-data")]}, mem=64)
+    (refusal,) = previewed(stored | {"mem": 256}, stored).refusals
+    assert "set resourceLimits.mem" in refusal.fix
+    assert not previewed(stored | {"resourceLimits": {"mem": 256}}, stored).refusals
 
 
 def test_a_url_may_be_removed_but_not_lost_through_an_ignored_label() -> None:

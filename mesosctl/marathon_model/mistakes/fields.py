@@ -33,9 +33,11 @@ def lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]
 
 
 def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
-    if near := closest(field.name, field.siblings):
-        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(near, ""), near, is_typo=True)
     meant = equivalent(kind, field.within, field.name)
+    if near := closest(field.name, field.siblings):
+        if meant and meant.field and meant.field in field.siblings:  # periodSeconds only looks like gracePeriodSeconds
+            near = meant.field
+        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(near, ""), near, is_typo=True)
     if meant is None:
         return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
     code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD

@@ -17,8 +17,12 @@ from mesosctl.marathon_model.secrets import secret_uses
 _PORT_VARIABLE = re.compile(r"\$(?:PORT([0-9]{1,4})\b|\{PORT([0-9]{1,4})\})")
 _PLACEHOLDER = re.compile(r"\$\{([A-Z_][A-Z0-9_]*)(?::?[-?][^}]*)?\}|\$\(([A-Z_][A-Z0-9_]*)\)")
 """A variable as Compose and Kubernetes substitute it."""
+_IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
+"""No image's name can contain a variable of a shell, or of a template such as Helm's."""
 _OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
+_LONGEST_WORD = 500
+"""Characters that are searched for a variable."""
 _MOST_CANDIDATES = 200
 """Ids that a dependency is compared with."""
 
@@ -34,6 +38,7 @@ def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
         yield from _volumes(spec)
         yield from _port_variables(spec)
         yield from _placeholders(spec)
+        yield from _image_placeholder(spec)
         yield from _dependencies(spec, root)
 
 
@@ -95,14 +100,28 @@ def _port_variables(app: App) -> Iterator[Notice]:
 
 
 def _placeholders(app: App) -> Iterator[Notice]:
-    """Some frameworks substitute variables themselves, which works if the task has the variable."""
+    """Some frameworks substitute variables themselves, which works if the task has the variable.
+
+    A value with spaces is left alone, because it may be a script or a template.
+    """
     for name, value in app.env.items():
-        if isinstance(value, str) and (match := _PLACEHOLDER.fullmatch(value)):
+        if not isinstance(value, str):
+            continue
+        is_one_word = len(value.split(maxsplit=1)) == 1 and len(value) <= _LONGEST_WORD
+        if match := _PLACEHOLDER.search(value) if is_one_word else _PLACEHOLDER.fullmatch(value):
             variable = match[1] or match[2]
             task_has_it = _OF_EVERY_TASK.match(variable) or (variable in app.env and variable != name)
             code = Code.NO_EFFECT if task_has_it else Code.UNKNOWN_REFERENCE
             message = f"reaches the task as it is written: {variable} is not substituted"
             yield Notice(code, f"/env({name})", message, "write the value, use a secret, or set it in cmd")
+
+
+def _image_placeholder(app: App) -> Iterator[Notice]:
+    docker = app.container.docker if app.container else None
+    if docker and (match := _IN_IMAGE.search(docker.image[:_LONGEST_WORD])):
+        message = f"cannot be pulled: {match[0]} is not substituted"
+        fix = "write the value, or substitute it first, with envsubst or sed"
+        yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", message, fix)
 
 
 def _dependencies(app: App, root: Group) -> Iterator[Notice]:
