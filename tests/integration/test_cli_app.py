@@ -236,6 +236,10 @@ def test_a_release_that_crashes_is_rolled_back_with_its_stderr(cli: Cli) -> None
     assert [each["id"] for each in cli.get("/v2/apps/shop/tasks")["tasks"]] == [task["id"]]
     assert " crashed | no config\n" in cli("logs", "shop")
     assert cli("apply", "-", given=good).startswith("/shop is unchanged\n")
+    for command in ("apply", "run"):
+        told = cli(command, "-", given=good | {"replicas": 3})
+        assert "! /shop is " in told
+        assert "/replicas has no effect; did you mean instances?" in told
     versions = json.loads(cli("history", "shop", "-o", "json"))["versions"]
     assert [(each["change"], each["fields"], each["by"], each["failed"]) for each in versions] == [
         ("rolled-back", ["cmd"], "ops", False),

@@ -25,6 +25,7 @@ from mesosctl.tasks.refusal import Refusal
 
 BUNDLED = "mesosctl"
 """The `buildref` of the Marathon that mesosctl ships."""
+_LOST = (Code.UNKNOWN_FIELD, Code.DROPPED_FIELD)
 
 
 def ask(connection: ClusterConnection, change: Change) -> Verdict:
@@ -61,6 +62,22 @@ def known_unserved(verdict: Verdict) -> frozenset[str]:
     """The apps whose labels ask for something that will not be served, as the user has accepted now or before."""
     findings = (*verdict.mistakes, *verdict.warnings)
     return frozenset(finding.id for finding in findings if finding.code in (Code.NOT_SERVED, Code.UNKNOWN_LABEL))
+
+
+def lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, ...]:
+    """The fields that an unchanged definition asks for in vain. They pass, but its app does not do what it says."""
+    return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
+
+
+def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
+    """The verdict, with a warning for each lost field of definitions that Marathon was not asked about."""
+    if not definitions:
+        return verdict
+    from mesosctl.marathon_model.preview import preview
+
+    mistakes = preview(change_of(definitions, force=False), stored=()).mistakes
+    lost = (mistake for mistake in mistakes if mistake.code in _LOST)
+    return msgspec.structs.replace(verdict, warnings=(*verdict.warnings, *lost))
 
 
 def _refused(refusals: Sequence[Finding], sources: Mapping[str, str]) -> MesosctlError:

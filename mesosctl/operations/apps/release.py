@@ -11,7 +11,7 @@ from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
-from mesosctl.operations.apps.admission import known_unserved
+from mesosctl.operations.apps.admission import known_unserved, lost_fields
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -60,12 +60,14 @@ class AppsRelease:
         self._title = title
         self._rolls_back = rolls_back
         self._requests = ReleaseRequests(connection.marathon, plan, force=force, creates_only=creates_only)
+        self._lost_fields = lost_fields(plan.verdict, plan.accepted)
         self.tracker = DeploymentTracker(
             connection,
             emit,
             options,
             known_unserved=known_unserved(plan.verdict),
             asked_for_none={change.id for change in plan.changes if change.asks_for_none},
+            lost_fields=self._lost_fields,
         )
 
     def deploy(self) -> None:
@@ -86,10 +88,11 @@ class AppsRelease:
         """An app that matches its file may still be deploying or broken, after an earlier run that did not go back."""
         unchanged = {change.id: change.after for change in self._plan.of_kind(ChangeKind.NONE)}
         goal = WaitGoal(unserved=self.tracker.judgement(unchanged).unserved)
+        always_reported = unchanged.keys() if reports_all else {lost.id for lost in self._lost_fields}
         awaited = {
             id: unchanged[id]
             for id, app in waiting.look(self._connection.marathon, unchanged).items()
-            if reports_all or app.deployments or app.crash_loop or not app.ready or goal.awaited_urls(app)
+            if id in always_reported or app.deployments or app.crash_loop or not app.ready or goal.awaited_urls(app)
         }
         if not awaited:
             return

@@ -11,6 +11,7 @@ from mesosctl.definitions.files import Definition, named, of_command, read
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import contrast, differences, masked
+from mesosctl.operations.apps.admission import with_lost_fields_of
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compared
@@ -61,9 +62,11 @@ class RunApps(MarathonOperation[ReleasePlan, AppEvent, AppsOutcome]):
             refusal=next(filter(None, refusals), None),
         )
         created = plan.of_kind(ChangeKind.CREATE)
-        return completed(
+        plan = completed(
             plan, tree, connection, command="app run", force=self.force, accepted=self.accepted, judged=created
         )
+        matching = [change.after for change in plan.of_kind(ChangeKind.NONE)]
+        return replace(plan, verdict=with_lost_fields_of(matching, plan.verdict))
 
     def apply(self, plan: ReleasePlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         title = f"run {', '.join(definition.id for definition in self.definitions)}"

@@ -13,6 +13,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
 from mesosctl.marathon_model.answers.release import PATIENCE
+from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -39,7 +40,10 @@ class WaitOptions:
 
 
 class DeploymentTracker:
-    """`known_unserved`: see `Judgement`. `asked_for_none`: the apps that are meant to have no instances."""
+    """`known_unserved`: see `Judgement`. `asked_for_none`: the apps that are meant to have no instances.
+
+    `lost_fields`: what the definitions ask for without effect.
+    """
 
     def __init__(
         self,
@@ -49,12 +53,14 @@ class DeploymentTracker:
         *,
         known_unserved: Collection[str] = (),
         asked_for_none: Collection[str] = (),
+        lost_fields: Sequence[Finding] = (),
     ) -> None:
         self.connection = connection
         self.emit = emit
         self.options = options
         self._known_unserved = known_unserved
         self._asked_for_none = asked_for_none
+        self._lost_fields = lost_fields
         self._reports: list[AppReport] = []
         self.last = Snapshot({})
         """The latest state that Marathon has shown."""
@@ -178,6 +184,9 @@ class DeploymentTracker:
     def _doubts(self, app: AppState) -> Iterator[str]:
         if app.crash_loop and (crashes := self.last.crashes(app)):
             yield f"it is running at the moment, but {crashes}; see: {self.connection.command(f'logs {app.id}')}"
+        for lost in self._lost_fields:
+            if lost.id == app.id:
+                yield f"it does not do what you wrote, because {lost.field} has no effect; {lost.fix}"
         if not app.wanted and app.id not in self._asked_for_none:
             yield f"it is suspended; to start it, run: {self.connection.command(f'scale {app.id} 1')}"
 

@@ -13,7 +13,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find
-from mesosctl.operations.apps.admission import change_of, known_unserved
+from mesosctl.operations.apps.admission import change_of, known_unserved, lost_fields
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
@@ -63,6 +63,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             self.options,
             known_unserved=known_unserved(plan.verdict),
             asked_for_none=[change.id] if change.asks_for_none else [],
+            lost_fields=lost_fields(plan.verdict, plan.accepted),
         )
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
         definition = change.after if plan.whole else {**change.before, **change.after}
