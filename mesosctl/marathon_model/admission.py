@@ -33,8 +33,16 @@ COMMENTS = ("_", "#", "/", "$")
 _CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
 _ROUTES = ("restart", "tasks", "versions")
 """The API's paths below an app."""
-_LONGEST_VARIABLE = 2**17 - 1
-"""Bytes of `NAME=value` that Linux passes to a program."""
+_LONGEST_STRING = 2**17 - 1
+"""Bytes of an argument, or of `NAME=value`, that Linux passes to a program."""
+_TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
+_COMMAND_FIELDS = ("cmd", "args", "shell", "argv", "command")
+_SYSTEM_FIELDS = (
+    *_COMMAND_FIELDS,
+    *("user", "executor", "image", "parameters", "containerPath", "hostPath", "mountPath", "host", "uri", "destPath"),
+)
+"""The fields of apps and pods, at any depth, whose texts the agent hands to the operating system."""
+_OUTPUT_FILES = ("stdout", "stderr")
 
 
 class Setup(msgspec.Struct, frozen=True):
@@ -218,6 +226,9 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
         yield Violation("/secrets", SECRETS_OFF)
     yield from secret_violations(spec)
+    yield from _unusable_texts(spec)
+    yield from _labels(spec.labels, "/labels")
+    yield from _volumes_on_output(spec)
     roles = spec.acceptedResourceRoles
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
         path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
@@ -227,6 +238,7 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
         yield from _variables(spec.environment, "/environment")
         for index, container in enumerate(spec.containers):
             yield from _variables(container.environment, f"/containers({index})/environment")
+            yield from _labels(container.labels, f"/containers({index})/labels")
         if spec.networks[0].mode != "host" and not setup.apache_mesos:
             yield Violation("/networks", "pods can only use the host's network; use the mode host, or a Docker app")
         return
@@ -263,5 +275,56 @@ def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[
             yield Violation(f"{path}({name})", "must be text")
         elif isinstance(value, str) and "\0" in value:
             yield Violation(f"{path}({name})", "must not contain NUL; encode it, for example as Base64")
-        elif len(f"{name}={value}".encode(errors="replace")) > _LONGEST_VARIABLE:
-            yield Violation(f"{path}({name})", "is longer than the 128 KiB that Linux allows; fetch it as a file")
+        elif len(f"{name}={value}".encode(errors="replace")) > _LONGEST_STRING:
+            yield Violation(f"{path}({name})", _TOO_LONG)
+
+
+def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
+    """Commands, names and paths that Linux would refuse at every launch."""
+    encoded = msgspec.json.encode(spec)
+    if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
+        return  # saves the walk for nearly every definition
+    for path, field, text in _system_texts(spec, "", None):
+        if "\0" in text:
+            yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
+        elif field in _COMMAND_FIELDS and len(text.encode()) > _LONGEST_STRING:
+            yield Violation(path, _TOO_LONG)
+
+
+def _system_texts(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
+    """Each text in or below one of `_SYSTEM_FIELDS`, after its place and the name of that field."""
+    if isinstance(value, str) and field:
+        yield path, field, value
+    elif isinstance(value, tuple):
+        for index, item in enumerate(value):
+            yield from _system_texts(item, f"{path}({index})", field)
+    elif isinstance(value, msgspec.Struct):
+        for name in value.__struct_fields__:
+            yield from _system_texts(getattr(value, name), f"{path}/{name}", name if name in _SYSTEM_FIELDS else field)
+
+
+def _labels(labels: Mapping[str, str], path: str) -> Iterator[Violation]:
+    for name, value in labels.items():
+        if "\0" in value:
+            yield Violation(f"{path}({name})", "must not contain NUL, because tasks get labels as variables")
+
+
+def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
+    """Volumes in the place of the files that take a task's output. Secrets have their own rules for paths."""
+    if isinstance(spec, Pod):
+        secrets = {volume.name for volume in spec.volumes if volume.secret}
+        places = {
+            f"/containers({index})/volumeMounts({position})/mountPath": mount.mountPath
+            for index, container in enumerate(spec.containers)
+            for position, mount in enumerate(container.volumeMounts)
+            if mount.name not in secrets
+        }
+    else:
+        places = {
+            f"/container/volumes({index})/containerPath": volume.containerPath
+            for index, volume in enumerate(spec.volumes)
+            if volume.persistent
+        }
+    for path, place in places.items():
+        if place in _OUTPUT_FILES:
+            yield Violation(path, f"{place} is the file with the task's output; choose another name")

@@ -332,8 +332,8 @@ def test_anything(running: Check, body: Any, target: tuple[str, str]) -> None:
 
 def test_strings_of_all_kinds_are_kept(running: Check) -> None:
     async def check(api: Api) -> None:
-        odd = {"a b": "\x00\t\n", "ü": "\U0001f600", "'": '"\\', string.punctuation: "\u2028"}
-        env = {name.replace("=", ""): value.replace("\x00", "") for name, value in odd.items()}  # Linux has neither
+        odd = {"a b": "\x01\t\n", "ü": "\U0001f600", "'": '"\\', string.punctuation: "\u2028"}
+        env = {name.replace("=", ""): value for name, value in odd.items()}  # Linux has no such names
         made = await api("POST", "/v2/apps", {"id": "/tried", "cmd": "x", "instances": 0, "env": env, "labels": odd})
         assert made.status == 201
         app = (await api("GET", "/v2/apps/tried")).json["app"]

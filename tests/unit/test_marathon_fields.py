@@ -219,6 +219,16 @@ def test_a_csi_volume_is_refused_by_name_although_it_cannot_be_read() -> None:
     assert refused_paths("app", raw) == ["/container/volumes(0)/external", "/cpus"]
 
 
+def with_volume(path: str) -> dict[str, Any]:
+    volume = {"containerPath": path, "mode": "RW", "persistent": {"size": 1}}
+    return {"container": {"type": "MESOS", "volumes": [volume]}}
+
+
+def with_mount(path: str) -> dict[str, Any]:
+    container = {**MINIMAL["pod"]["containers"][0], "volumeMounts": [{"name": "v", "mountPath": path}]}
+    return {"volumes": [{"name": "v"}], "containers": [container]}
+
+
 IMAGE = {"type": "MESOS", "docker": {"image": "i"}}
 IMPOSSIBLE = [
     ("app", {"id": "/celery/tasks"}, "/id"),
@@ -227,6 +237,16 @@ IMPOSSIBLE = [
     ("app", {"env": {"A": "\0"}}, "/env(A)"),
     ("app", {"env": {"A": "x" * 2**17}}, "/env(A)"),
     ("pod", {"environment": {"A=B": "c"}}, "/environment(A=B)"),
+    ("app", {"cmd": "echo \0"}, "/cmd"),
+    ("app", {"cmd": "é" * 2**16}, "/cmd"),
+    ("app", {"cmd": None, "args": ["echo", "x" * 2**17]}, "/args(1)"),
+    ("app", {"user": "a\0"}, "/user"),
+    ("app", {"labels": {"a": "\0"}}, "/labels(a)"),
+    ("app", {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "\0"}}]}, "/healthChecks(0)/command/value"),
+    ("app", with_volume("a\0"), "/container/volumes(0)/containerPath"),
+    ("app", with_volume("stdout"), "/container/volumes(0)/containerPath"),
+    ("pod", with_mount("a\0"), "/containers(0)/volumeMounts(0)/mountPath"),
+    ("pod", with_mount("stderr"), "/containers(0)/volumeMounts(0)/mountPath"),
     (
         "app",
         {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "x"}}, {"protocol": "MESOS_TCP"}]},
@@ -289,6 +309,8 @@ These values are refused too, because their tasks could not run as defined:
 - An app's id that ends with `/restart`, `/tasks` or `/versions`.
 - `acceptedResourceRoles` with neither `*` nor Marathon's role.
 - A variable with `=` in its name, with a NUL, or of 128 KiB or more.
+- A command or an argument of 128 KiB or more, and a NUL in one, in a label's value, a user, an image, or the path of a file.
+- A volume at `stdout` or `stderr` of the sandbox.
 - More than one health check of the protocols `COMMAND` and `MESOS_*`.
 - Except on Apache Mesos: a network other than the host's for a pod or for an app without an image, and `privileged`, `gpus` or several
   networks for an image of the type `MESOS`.
