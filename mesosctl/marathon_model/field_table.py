@@ -233,6 +233,15 @@ TOTAL_INSTANCES = InputLimit("total_instances", 100_000, LimitUnit.INSTANCES, "I
 TOTAL_DEPENDENCIES = InputLimit(
     "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
 )
+SHORTEST_PATTERN = 32
+"""The characters that a shorter regular expression counts as: each has a fixed cost too."""
+TOTAL_PATTERNS = InputLimit(
+    "total_patterns",
+    100_000,
+    LimitUnit.CHARACTERS,
+    "The different regular expressions of all apps and pods, and those of all jobs. "
+    f"Each counts as at least {SHORTEST_PATTERN} characters.",
+)
 TOTAL_JOBS = InputLimit("total_jobs", 5000, LimitUnit.ITEMS, "All jobs.")
 TOTAL_JOB_RUNS = InputLimit(
     "total_job_runs", 10_000, LimitUnit.ITEMS, "Active runs of all jobs. A job without one can always start one."
@@ -343,5 +352,6 @@ LIMIT_TABLES: dict[str, LimitTable] = {
 MARATHON_LIMITS: tuple[InputLimit, ...] = (
     *dict.fromkeys(limit for table in LIMIT_TABLES.values() for limit in table),
     *(DEFINITION_SIZE, VOLUME_NAME),
-    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_JOBS, TOTAL_JOB_RUNS, TOTAL_SECRETS),
+    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_PATTERNS),
+    *(TOTAL_JOBS, TOTAL_JOB_RUNS, TOTAL_SECRETS),
 )

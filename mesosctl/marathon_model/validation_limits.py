@@ -7,7 +7,7 @@ has is tolerated: an app that is over a limit can be changed and scaled down, bu
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import islice
@@ -27,6 +27,7 @@ from mesosctl.marathon_model.pod import Pod
 Limited = App | Pod | Group | JobSpec
 
 _KINDS: dict[type, str] = {App: "app", Pod: "pod", Group: "group", JobSpec: "job"}
+_PATTERN_OPERATORS = ("LIKE", "UNLIKE")
 _MOST_REPORTED = 10
 _SHOWN_CHARACTERS = 80
 _encode = msgspec.json.encode
@@ -64,6 +65,17 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
 def room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:
     """The violation, if any, of adding a job or a secret to `count` others."""
     return [_total_violation(limit, count + 1, limits)] if count >= limits.of(limit) else []
+
+
+def job_pattern_excess(job: JobSpec, stored: Iterable[JobSpec], limits: ServerLimits) -> list[Violation]:
+    """The violation, if any, of adding this job's regular expressions to those of the stored jobs."""
+    if not any(_patterns(job)):
+        return []
+    jobs = list(stored)
+    total = _pattern_total([job, *(other for other in jobs if other.id != job.id)])
+    if total > limits.of(field_table.TOTAL_PATTERNS) and total > _pattern_total(jobs):
+        return [_total_violation(field_table.TOTAL_PATTERNS, total, limits)]
+    return []
 
 
 def overlong_volumes(spec: RunSpec) -> list[Violation]:
@@ -159,6 +171,7 @@ def _combined_sizes(item: Limited) -> Iterator[_Overrun]:
     if isinstance(item, Group):
         return
     yield _Overrun(field_table.DEFINITION_SIZE, definition_size(item), "/", "/")
+    yield _Overrun(field_table.TOTAL_PATTERNS, _pattern_total([item]), "/", "/")
     if isinstance(item, Pod):
         yield _Overrun(field_table.PORTS, len(item.endpoints), "/containers", "/containers")
     if not isinstance(item, JobSpec):
@@ -176,6 +189,23 @@ def _volume_names(spec: RunSpec) -> Iterator[_Overrun]:
         }
     for place, name in names.items():
         yield _Overrun(field_table.VOLUME_NAME, len(f"{spec.id}{name}".encode(errors="replace")), place, "/volumes")
+
+
+def _pattern_total(items: Iterable[RunSpec | JobSpec]) -> int:
+    """A measure of the time that a new leader needs to compile their regular expressions, in its event loop."""
+    different = {pattern for item in items for pattern in _patterns(item)}
+    return sum(max(len(pattern), field_table.SHORTEST_PATTERN) for pattern in different)
+
+
+def _patterns(item: RunSpec | JobSpec) -> list[str]:
+    if isinstance(item, JobSpec):
+        rules = item.run.placement.constraints
+        return [rule.value for rule in rules if rule.value and rule.operator in _PATTERN_OPERATORS]
+    constraints = list(item.constraints)
+    for volume in item.volumes:
+        if volume.persistent:
+            constraints += volume.persistent.constraints
+    return [rule.value for rule in constraints if rule.value and rule.operator in _PATTERN_OPERATORS]
 
 
 # The tree.
@@ -219,6 +249,7 @@ def _totals(root: Group, limits: ServerLimits) -> dict[InputLimit, int]:
         # One stored app with a million instances must not leave the others without room.
         field_table.TOTAL_INSTANCES: sum(min(spec.instances, most_instances) for spec in specs.values()),
         field_table.TOTAL_DEPENDENCIES: _dependency_pairs(groups),
+        field_table.TOTAL_PATTERNS: _pattern_total(specs.values()),
     }
 
 

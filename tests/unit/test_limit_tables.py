@@ -113,6 +113,37 @@ def test_a_total_is_applied_to_the_whole_tree(name: str) -> None:
     asyncio.run(check())
 
 
+@pytest.mark.parametrize("kind", ["app", "pod", "job"])
+def test_the_regular_expressions_of_all_definitions_have_a_total(kind: str) -> None:
+    def request(id: str, pattern: str) -> tuple[str, at_limits.Json]:
+        rule = {"operator": "LIKE", "value": pattern}
+        if kind == "job":
+            job = at_limits.job(id)
+            job["run"]["placement"] = {"constraints": [{"attribute": "hostname", **rule}]}
+            return "/v1/jobs", job
+        if kind == "pod":
+            placement = {"constraints": [{"fieldName": "hostname", **rule}]}
+            return "/v2/pods", {**at_limits.pod_at(1), "id": id, "scheduling": {"placement": placement}}
+        return "/v2/apps", {**at_limits.APP, "id": id, "constraints": [["hostname", "UNLIKE", pattern]]}
+
+    async def check() -> None:
+        async with serving("--limits", "total_patterns=100") as api:
+            for id, pattern in [("long", "a" * 68), ("same", "a" * 68), ("short", "b")]:
+                assert (await api("POST", *request(id, pattern))).status == 201
+            refused = await api("POST", *request("more", "c"))
+            assert (refused.status, b"132 characters; the limit 'total_patterns'" in refused.body) == (422, True)
+
+    asyncio.run(check())
+
+
+def test_a_definition_with_too_many_regular_expressions_is_refused_before_they_are_compiled() -> None:
+    constraints = [["hostname", "LIKE", f"{number}{'(b|c)' * 800}"] for number in range(32)]
+    volume = {"containerPath": "data", "mode": "RW", "persistent": {"size": 1, "constraints": constraints}}
+    for fields in ({"constraints": constraints}, {"container": {"type": "MESOS", "volumes": [volume]}}):
+        (violation,) = excess(parse_app({**at_limits.APP, **fields}), ServerLimits())
+        assert "the limit 'total_patterns'" in violation.message
+
+
 @pytest.mark.parametrize("text", ["instance=5", "instances", "instances=0", "instances=-1", "volume_name=300"])
 def test_the_flag_takes_only_numbers_for_adjustable_limits(text: str) -> None:
     with pytest.raises(ValueError, match="instances"):
@@ -135,6 +166,7 @@ A stored definition over a limit keeps running. It can be changed and scaled dow
 {marathon}
 
 These are fixed as well: {body} MiB for a request, 198 characters for an id, {secret} KiB for a secret, and {runs} active runs of one job.
+Every port of an app also takes a service port, from the range between Marathon's `--local_port_min` and `--local_port_max`.
 
 Apps share the health checks that run at once: none takes more than it leaves free, and a quarter is kept for apps that have none running.
 Apps take turns for offers and kills, and so do jobs for what the apps leave of an offer.

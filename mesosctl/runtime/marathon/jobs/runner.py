@@ -20,7 +20,7 @@ from mesosctl.marathon_model import App, ValidationError, Violation
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec, job_app
-from mesosctl.marathon_model.validation_limits import excess, room_for_one_more
+from mesosctl.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
@@ -172,6 +172,7 @@ class JobRunner:
         violations = excess(job, limits, stored)
         if stored is None:
             violations += room_for_one_more(TOTAL_JOBS, len(self._entries), limits)
+        violations += job_pattern_excess(job, (entry.job for entry in self._entries.values()), limits)
         if violations:
             raise ValidationError(*violations)
         self._effects.check((JobChanged(job.id, job),))
