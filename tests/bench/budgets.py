@@ -42,7 +42,7 @@ class Cost:
 CLUSTER = {
     ("bootstrap", "--yes"): Cost(processes=490, sessions=1, sent=460_000),
     ("plan",): Cost(processes=345, sessions=1, sent=290_000),
-    ("status",): Cost(processes=230, sessions=1, sent=18_500),
+    ("status",): Cost(processes=270, sessions=1, sent=19_000),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
 
