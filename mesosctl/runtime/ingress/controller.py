@@ -20,18 +20,18 @@ import msgspec
 
 from mesosctl.marathon_model.answers.serving import REPORT_SECONDS, RouteFault, UrlReason
 from mesosctl.marathon_model.ingress import INTERNAL, IngressRoute
+from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError, write_atomically
+from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
 from mesosctl.runtime.ingress import certificate_list, listeners
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
 from mesosctl.runtime.ingress.acme.dehydrated import Dehydrated
 from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
 from mesosctl.runtime.ingress.configuration import ProxyBackend, backend_name, render
 from mesosctl.runtime.ingress.feed import FedRoutes, RouteFeed
-from mesosctl.runtime.ingress.haproxy import Haproxy, HaproxyError, write_atomically
 from mesosctl.runtime.ingress.plan import ProxyPlan, probed_addresses, report_of
 from mesosctl.runtime.ingress.reachability import Reachability, TaskAddress
 from mesosctl.runtime.ingress.reporter import IngressReporter
 from mesosctl.runtime.ingress.settings import IngressSettings, read_identity
-from mesosctl.runtime.ingress.slots import assign_slots, slot_commands
 
 log = logging.getLogger(__name__)
 

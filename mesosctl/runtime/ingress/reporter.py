@@ -10,7 +10,7 @@ import aiohttp
 import msgspec
 
 from mesosctl.marathon_model.answers.serving import REPORT_SECONDS, IngressReport
-from mesosctl.runtime.ingress.follower import MarathonFollower
+from mesosctl.runtime.balancing.follower import MarathonFollower
 
 log = logging.getLogger(__name__)
 

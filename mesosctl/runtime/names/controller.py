@@ -19,7 +19,7 @@ import msgspec
 from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
 from mesosctl.marathon_model.names_trouble import NamesTrouble
-from mesosctl.runtime.ingress.haproxy import STOP_SECONDS, HaproxyError, write_atomically
+from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError, write_atomically
 from mesosctl.runtime.names import host_resolvers, namespaces, records, resolv_conf
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.settings import NamesSettings

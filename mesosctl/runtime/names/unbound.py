@@ -10,7 +10,7 @@ import socket
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from mesosctl.runtime.ingress.haproxy import START_SECONDS, write_atomically
+from mesosctl.runtime.balancing.haproxy import START_SECONDS, write_atomically
 from mesosctl.runtime.names.records import TTL, ZONES, Records
 from mesosctl.runtime.names.resolv_conf import HostDns
 from mesosctl.runtime.names.settings import NamesSettings

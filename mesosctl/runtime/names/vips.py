@@ -14,9 +14,9 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 
 from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.runtime.balancing.haproxy import Haproxy
+from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
 from mesosctl.runtime.ingress.configuration import ProxyBackend, backend_name
-from mesosctl.runtime.ingress.haproxy import Haproxy
-from mesosctl.runtime.ingress.slots import assign_slots, slot_commands
 from mesosctl.runtime.names.settings import NamesSettings
 
 

@@ -19,8 +19,8 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
+from mesosctl.runtime.balancing.haproxy import write_atomically
 from mesosctl.runtime.ingress.acme import pem
-from mesosctl.runtime.ingress.haproxy import write_atomically
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
 RUN_SECONDS = 180

@@ -13,9 +13,9 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.balancing.haproxy import write_atomically
 from mesosctl.runtime.ingress.acme import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError
-from mesosctl.runtime.ingress.haproxy import write_atomically
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
 log = logging.getLogger(__name__)
