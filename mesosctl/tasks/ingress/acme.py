@@ -46,6 +46,11 @@ class AcmeCertificate:
         return self.until > time.time()
 
 
+def packages(cluster: Cluster) -> tuple[str, ...]:
+    """What an ingress host needs for its orders."""
+    return (PACKAGE,) if cluster.settings(Ingress).acme else ()
+
+
 def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
     proxy, port = cluster.proxy, cluster.settings(Ingress).http_port
     others = (each for each in cluster.with_role(Role.INGRESS) if each.name != host.name)
