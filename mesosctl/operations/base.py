@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, fields
 from typing import Any, Generic, TypeVar
 
 from mesosctl.engine.step import Step
-from mesosctl.model import Host
+from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import Context
+from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 
@@ -42,6 +43,22 @@ class Outcome:
 
     report: Report | None = None
     """The run whose summary and exit code stand for the whole operation, if there is one."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Impact:
+    """What a plan means for apps and jobs. `mesosctl.operations.dependents` holds the operation to it."""
+
+    applies: Cluster | None = None
+    """The inventory that the selected hosts are configured from. Whatever it takes away from apps must be accepted."""
+    leaving: Collection[str] = ()
+    """The hosts that the plan gives up without a successor."""
+    interrupted: Collection[str] = ()
+    """The apps and pods of which the plan says that they stop, or lose instances."""
+    replaces_authority: bool = False
+    """Whether servers get certificates that their present clients do not trust."""
+    is_watched: bool = True
+    """False if Marathon cannot be asked afterwards: the plan stops it, or changes the login to its hosts."""
 
 
 P = TypeVar("P", bound=Plan)
@@ -78,6 +95,11 @@ class Operation(ABC, Generic[P, R]):
     def plan(self, context: Context) -> P:
         """Find out what has to be done, and change nothing. Raises RefusedError if it must not be done."""
 
+    def impact(self, plan: P, context: Context) -> Impact:
+        """By default all apps must keep working, and a plan with the stage `configure` applies the inventory."""
+        configures = any(step.stage.name == CONFIGURE for step in plan.steps)
+        return Impact(applies=context.cluster if configures else None)
+
     @abstractmethod
     def apply(self, plan: P, context: Context) -> R:
         """Carry out the plan. Raises MesosctlError, unless the outcome's report tells of the failure."""
@@ -94,12 +116,16 @@ class StepsOperation(Operation[Plan, Outcome]):
     guarded: bool = False
     """Whether the safety checks come first."""
     requires: Sequence[Precondition] = ()
+    stops_services: bool = False
 
     def preconditions(self) -> Sequence[Precondition]:
         return self.requires
 
     def plan(self, context: Context) -> Plan:
         return planned(context, self.steps, self.question, revert=self.revert, guarded=self.guarded)
+
+    def impact(self, plan: Plan, context: Context) -> Impact:
+        return Impact(is_watched=not self.stops_services)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         mode = Mode(write=True, revert=self.revert, diff=context.diff)
