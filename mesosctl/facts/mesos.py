@@ -25,7 +25,16 @@ MESOS_FLAGS = (
     "logins",
 )
 """The flags of masters and agents that the safety checks compare. None holds a secret."""
-MARATHON_FLAGS = ("mesos_authentication_principal", "internal_store_backend", "mesos_role", "logins")
+MARATHON_FLAGS = (
+    "mesos_authentication_principal",
+    "internal_store_backend",
+    "mesos_role",
+    "logins",
+    "secret_keys",
+    "task_user",
+    "group_users",
+    "mesos_user",
+)
 
 
 @frozen(kw_only=True)
