@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mesosctl.marathon_model.ingress import IngressRoute
-from mesosctl.runtime.ingress.configuration import ProxyBackend, ServerSlot
+from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot
 
 _FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
 

@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.runtime.balancing.backends import ProxyBackend as ProxyBackend
+from mesosctl.runtime.balancing.backends import backend_name as backend_name
 from mesosctl.runtime.ingress.settings import IngressSettings
 
 _HTTP_FRONTEND = "  log global\n  option httplog\n  option idle-close-on-response"
@@ -23,26 +24,6 @@ backend _acme
   option http-server-close
   server controller unix@/{CHALLENGE_SOCKET} maxconn 64"""
 """The controller runs as root, so it gets nothing of a request but its host name and its URL."""
-
-ServerSlot = tuple[str, int] | None
-"""The address of a task, or None if the slot is free."""
-
-
-class ProxyBackend(NamedTuple):
-    """The tasks behind a route, in a fixed number of slots, which the runtime API can fill and empty."""
-
-    route: IngressRoute
-    is_public: bool
-    slots: tuple[ServerSlot, ...]
-
-    @property
-    def name(self) -> str:
-        return backend_name(self.route)
-
-
-def backend_name(route: IngressRoute) -> str:
-    """Ids contain no underscore, so names are unique."""
-    return f"{route.app[1:].replace('/', '_')}:{route.index}"
 
 
 def render(settings: IngressSettings, backends: Sequence[ProxyBackend]) -> str:

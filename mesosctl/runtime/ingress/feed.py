@@ -15,6 +15,7 @@ import msgspec
 
 from mesosctl.marathon_model.answers.serving import RouteRevision, route_key
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.runtime.balancing.backends import usable as usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.haproxy import write_atomically
 from mesosctl.runtime.ingress.settings import IngressSettings
@@ -119,9 +120,3 @@ class RouteFeed(MarathonFollower):
         except (OSError, msgspec.MsgspecError) as error:
             log.warning("starting without routes, because %s cannot be read: %s", self._file, error)
             return []
-
-
-def usable(upstreams: tuple[Upstream, ...], in_use: set[str]) -> list[Upstream]:
-    """Without news of a task, it keeps its traffic; an unreachable one only if there is no other."""
-    known = [upstream for upstream in upstreams if upstream.state == "ready" or upstream.task in in_use]
-    return [upstream for upstream in known if upstream.state != "unreachable"] or known
