@@ -69,6 +69,16 @@ class Holdings:
         )
 
 
+@dataclass(frozen=True, slots=True)
+class Inbox:
+    """An entry of the trash that receives new data for a volume."""
+
+    volume: Volume
+    entry: str
+    path: str
+    """The directory on the host to write them to."""
+
+
 class Trash:
     """The agents of a cluster, each asked directly."""
 
@@ -104,6 +114,19 @@ class Trash:
 
     def purge(self, entry: StoredVolume) -> None:
         self._ask(entry.host, "POST", "/trash/purge", {"entry": entry.entry})
+
+    def open_inbox(self, volume: Volume) -> Inbox:
+        """Raises NotFoundOnAgent if the agent lacks the volume, or is of a release that cannot receive data."""
+        answer = self._ask(volume.host, "POST", "/trash/receive", {"volume": volume.id})
+        return Inbox(volume, answer["entry"], answer["path"])
+
+    def accept(self, inbox: Inbox) -> None:
+        """Put the received data into their volume, and what it held into the trash. Refused if it is in use."""
+        call = {"entry": inbox.entry, "volume": inbox.volume.id, "replace": True}
+        self._ask(inbox.volume.host, "POST", "/trash/restore", call)
+
+    def discard(self, inbox: Inbox) -> None:
+        self._ask(inbox.volume.host, "POST", "/trash/purge", {"entry": inbox.entry})
 
     def _live(self, is_selected: Callable[[str], bool], hosts: Sequence[Host]) -> list[Holdings]:
         """Agents measure all their volumes, so only those with a selected one are asked for that."""

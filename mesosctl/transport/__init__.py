@@ -16,7 +16,7 @@ commands that need no connection start quickly.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, BinaryIO, Protocol
 
 from mesosctl.errors import MesosctlError
@@ -54,6 +54,12 @@ class Connection(Protocol):
 
     def put(self, source: BinaryIO, path: str, *, timeout: float) -> None:
         """Write a stream to a file of root on the host, with mode 0600, through a temporary name in the same folder."""
+
+    def download(self, script: str) -> Generator[bytes, None, Completed]:
+        """Run a sh script as root, and yield its standard output in constant memory. There is no time limit."""
+
+    def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
+        """Run a sh script as root with this standard input, as far as it reads it. There is no time limit."""
 
     def close(self) -> None: ...
 

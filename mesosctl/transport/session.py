@@ -122,6 +122,9 @@ class SshProtocol(NegotiatingTransport):
 
 
 CHUNK = 32768
+BULK_WINDOW = 2**22
+"""Bytes that the host may send ahead in a download. No session buffers more."""
+BULK_PACKET = 2**17
 PING = 15.0
 """Seconds of silence after which the peer is asked for a sign of life."""
 SLICE = 0.5
@@ -158,7 +161,13 @@ class CommandSession:
     """A running remote command. Every method may raise DeadlineExceeded or ConnectionLost, the first SessionRefused."""
 
     def __init__(
-        self, protocol: SshProtocol, command: str, on_output: Callable[[bytes], None], deadline: float
+        self,
+        protocol: SshProtocol,
+        command: str,
+        on_output: Callable[[bytes], None],
+        deadline: float,
+        *,
+        is_bulk: bool = False,
     ) -> None:
         """`on_output` gets the pieces of standard output; `deadline` is a reading of time.monotonic()."""
         self.on_output = on_output
@@ -169,7 +178,7 @@ class CommandSession:
         self._resumed = 0.0
         try:
             with _named():
-                self._channel: Channel = self._open(self._patience(STALL))
+                self._channel: Channel = self._open(self._patience(STALL), is_bulk)
         except ConnectionLost:
             if time.monotonic() >= deadline:
                 raise DeadlineExceeded from None
@@ -180,8 +189,10 @@ class CommandSession:
         with _named():
             protocol.execute(self._channel, command)
 
-    def _open(self, patience: float) -> Channel:
+    def _open(self, patience: float, is_bulk: bool) -> Channel:
         try:
+            if is_bulk:
+                return self._protocol.open_session(BULK_WINDOW, BULK_PACKET, timeout=patience)
             return self._protocol.open_session(timeout=patience)
         except ChannelException as error:
             raise SessionRefused(error.text) from None
@@ -196,8 +207,13 @@ class CommandSession:
 
     def resume(self, deadline: float) -> None:
         """Begin new work in a session that was idle: the peer had no reason to speak meanwhile."""
-        self.deadline, self._resumed = deadline, time.monotonic()
+        self.deadline = deadline
+        self.excuse_silence()
         self.forget_errors()
+
+    def excuse_silence(self) -> None:
+        """The peer has been waiting for us, so its silence until now does not mean that it is lost."""
+        self._resumed = time.monotonic()
 
     def send(self, data: bytes) -> bool:
         """Write all of a text to the command's standard input. Returns False if the command has stopped reading."""
@@ -231,11 +247,11 @@ class CommandSession:
                 self._channel.shutdown_write()
 
     def pump(self) -> None:
-        """Read the available data of both streams."""
+        """Read the data of both streams that are available now. What arrives meanwhile waits, which bounds memory."""
         channel = self._channel
-        while channel.recv_ready():
+        if channel.recv_ready():
             with _named():
-                data = channel.recv(CHUNK)
+                data = channel.recv(BULK_WINDOW)
             self.on_output(data)
         while channel.recv_stderr_ready():
             with _named():

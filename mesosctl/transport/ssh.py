@@ -10,11 +10,13 @@ without it. `Forwarder` makes TCP connections that begin on a host.
 
 from __future__ import annotations
 
+import math
 import os
 import socket
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections import deque
+from collections.abc import Callable, Generator, Iterable, Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager, suppress
 from dataclasses import replace
@@ -43,7 +45,7 @@ from mesosctl.transport.session import (
 from mesosctl.transport.shell import ONE_PROGRAM, PROGRAMS, ProgramRun, ends_itself
 from mesosctl.transport.sockets import BufferedSocket, Carried, Connector, Stream
 from mesosctl.transport.ssh_errors import explain, no_program
-from mesosctl.transport.sudo import Root, put_script
+from mesosctl.transport.sudo import Greeting, Root, put_script
 
 Judge = Callable[[SshEndpoint, Stored, HostKey], None]
 """Compares a server's key with the stored ones. Raises TransportError to reject it."""
@@ -292,6 +294,40 @@ class SshConnection:
                 )
             self.log_out()
 
+    def download(self, script: str) -> Generator[bytes, None, Completed]:
+        """Yield the output of a script; see `transport.Connection`."""
+        arrived: deque[bytes] = deque()
+        greeting = Greeting(arrived.append)
+        with self._watched(math.inf):
+            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
+            session.end_input()
+            while session.wait():
+                while arrived:
+                    yield arrived.popleft()
+                session.excuse_silence()
+            status = session.finish()
+            yield from arrived
+            return self._ended(greeting, session, status)
+
+    def upload(self, script: str, chunks: Iterable[bytes]) -> Completed:
+        """Feed a script; see `transport.Connection`."""
+        greeting = Greeting(lambda data: None)
+        with self._watched(math.inf):
+            session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf)
+            for chunk in chunks:
+                session.excuse_silence()
+                if not session.send(chunk):
+                    break
+            session.end_input()
+            session.excuse_silence()
+            return self._ended(greeting, session, session.finish())
+
+    def _ended(self, greeting: Greeting, session: CommandSession, status: int) -> Completed:
+        self.log_out()
+        if not greeting.over:
+            raise no_program(self._host, greeting.words, session.errors)
+        return Completed(status, session.errors)
+
     def channel(self, address: str, port: int) -> Channel:
         """A TCP connection from the host. Raises paramiko's ChannelException if it fails."""
         opened: Channel = self._connection.transport.open_channel("direct-tcpip", (address, port), ("127.0.0.1", 0))
@@ -300,11 +336,13 @@ class SshConnection:
     def close(self) -> None:
         self._transport.release(self._connection)
 
-    def _start(self, script: str, on_output: Callable[[bytes], None], timeout: float) -> CommandSession:
+    def _start(
+        self, script: str, on_output: Callable[[bytes], None], timeout: float, *, is_bulk: bool = False
+    ) -> CommandSession:
         """A new session in which root runs a script. It replaces the previous one."""
         self.log_out()
         root = Root(self._host, script, on_output)
-        self._shell = self._begin(root, time.monotonic() + timeout)
+        self._shell = self._begin(root, time.monotonic() + timeout, is_bulk)
         root.enter(self._shell)
         return self._shell
 
@@ -327,18 +365,20 @@ class SshConnection:
                 fix="allow sessions in sshd_config on the host (MaxSessions)",
             ) from None
 
-    def _begin(self, root: Root, deadline: float) -> CommandSession:
+    def _begin(self, root: Root, deadline: float, is_bulk: bool) -> CommandSession:
         """Start a command. With `MaxSessions 1` the server needs a moment to end the previous session, or another
         connection if a program still holds it.
         """
         for patience in PATIENCE:
             try:
-                return CommandSession(self._connection.transport, root.command, root.on_output, deadline)
+                return CommandSession(
+                    self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk
+                )
             except SessionRefused:
                 time.sleep(patience)
         spent, self._connection = self._connection, self._log_in()
         self._transport.release(spent)
-        return CommandSession(self._connection.transport, root.command, root.on_output, deadline)
+        return CommandSession(self._connection.transport, root.command, root.on_output, deadline, is_bulk=is_bulk)
 
     def _failure(self, error: Exception, timeout: float) -> TransportError:
         if self._transport.interrupted:

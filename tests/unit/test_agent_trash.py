@@ -378,6 +378,42 @@ def test_a_restore_needs_consent_and_a_volume_that_no_task_uses(tmp_path: Path) 
     with_routes(tmp_path, check)
 
 
+@every_disk
+def test_received_data_replace_those_of_a_volume_with_its_owner_and_mode(tmp_path: Path, kind: str) -> None:
+    host = Host(tmp_path, kind, retention=0.0)
+    host.checkpoint("db")
+    host.write("db")
+    entry = host.keeper.trash.receive(host.volume("db"))
+    entry.inbox.joinpath("new").write_text("4")
+    entry.inbox.chmod(0o710)
+    assert entry.inbox.parent.stat().st_mode & 0o077 == 0
+    host.restart()
+    host.sweep()
+    (entry,) = host.keeper.trash.entries(EntryState.RECEIVING)
+
+    host.keeper.trash.complete(entry)
+    host.keeper.restore(entry, host.volume("db"))
+    assert {path.name for path in host.path("db").glob("[!.]*")} == {"new"}
+    assert host.path("db").stat().st_mode & 0o777 == 0o710
+    assert host.trash() == [DATA], "even an agent without a trash keeps what was replaced"
+
+
+@every_disk
+@pytest.mark.parametrize("end", ["another attempt", "expiry", "destruction"])
+def test_data_that_never_arrive_in_full_are_deleted(tmp_path: Path, kind: str, end: str) -> None:
+    host = Host(tmp_path, kind)
+    host.checkpoint("db")
+    host.keeper.trash.receive(host.volume("db")).inbox.joinpath("half").write_text("4")
+    if end == "another attempt":
+        host.keeper.trash.receive(host.volume("db"))
+    elif end == "expiry":
+        host.now += WEEK
+    else:
+        host.checkpoint()
+    host.sweep()
+    assert "half" not in host.leftovers()
+
+
 def test_wrong_requests_change_nothing(tmp_path: Path) -> None:
     async def check(routes: Routes) -> None:
         for fields, status in (
@@ -401,6 +437,7 @@ def test_only_permitted_operators_see_and_change_the_trash(tmp_path: Path) -> No
         for login, status in ((None, 401), (executor, 401), (GUEST, 403)):
             assert await routes.restore(login, replace=True) == status
             assert (await routes.ask("/trash/purge", {"entry": routes.entry}, login))[0] == status
+            assert (await routes.ask("/trash/receive", {"volume": "two"}, login))[0] == status
         assert [(await routes.ask("/volumes", login=login))[0] for login in (None, executor)] == [401, 401]
         assert await routes.ask("/volumes", login=GUEST) == (200, {"retention": WEEK, "volumes": [], "trash": []})
         _, listing = await routes.ask("/volumes?measure=true")

@@ -9,6 +9,9 @@ a crash interrupted. Earlier releases ignore these files.
 
 Data come back through a *claim*: the next volume on that disk whose persistence id begins with the claim starts with
 them. This is the only way for a MOUNT disk, which gets no other volume while it holds trash.
+
+Data from elsewhere take the same way. They are *received* into an entry that only the agent's user can reach, and
+restored once they are complete.
 """
 
 from __future__ import annotations
@@ -38,6 +41,8 @@ log = logging.getLogger(__name__)
 
 TRASH = "volumes/trash"
 _INSIDE = ".trash-"
+_RECEIVING_SECONDS = 7 * 86400.0
+"""How long data may take to arrive. An agent without a trash also keeps the data that they replace for that long."""
 
 
 class EntryState(StrEnum):
@@ -47,6 +52,8 @@ class EntryState(StrEnum):
     RESTORING = "restoring"
     PURGING = "purging"
     """It is being deleted, so its data may be incomplete."""
+    RECEIVING = "receiving"
+    """Data for the volume are being written into it, so they may be incomplete."""
 
 
 class TrashRecord(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -74,6 +81,11 @@ class Entry:
     is_stuck: bool = False
     """Its volume is destroyed, but the data could not be moved."""
     _used: int | None = None
+
+    @property
+    def inbox(self) -> Path:
+        """Where data are received. They may give it any owner and mode, so its parent is what keeps others out."""
+        return self.path / self.path.name if self.record.inside else self.path
 
     def used_bytes(self) -> int:
         """Measure the data. That is done once, because they no longer change."""
@@ -114,9 +126,38 @@ class Trash:
 
     def announce(self, volume: Resource, retention: float) -> Entry:
         """Record that a volume is about to be destroyed. Its data stay in place until `move_in`."""
+        return self._add(volume, retention, EntryState.MOVING)
+
+    def receive(self, volume: Resource) -> Entry:
+        """Create an entry whose inbox takes new data for a live volume. An earlier attempt is given up."""
+        for earlier in self.entries(EntryState.RECEIVING):
+            if earlier.origin == volume_path(self._work_dir, volume):
+                self.condemn(earlier)
+        entry = self._add(volume, _RECEIVING_SECONDS, EntryState.RECEIVING)
+        entry.inbox.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
+        entry.inbox.mkdir()
+        _copy_rights(entry.origin, entry.inbox)
+        return entry
+
+    def complete(self, entry: Entry) -> None:
+        """All data of an entry have been received, so it can be restored."""
+        if entry.record.inside:
+            _move_content(entry.inbox, _own(entry.path))
+            _copy_rights(entry.inbox, entry.origin)
+            shutil.rmtree(entry.inbox)
+        self._enter(entry, EntryState.KEPT)
+
+    def abandon_receiving(self, live: Iterable[Resource]) -> None:
+        """Give up the data that were arriving for volumes that no longer exist."""
+        ids = {persistence_id(volume) for volume in live}
+        for entry in self.entries(EntryState.RECEIVING):
+            if persistence_id(entry.record.volume) not in ids:
+                self.condemn(entry)
+
+    def _add(self, volume: Resource, retention: float, state: EntryState) -> Entry:
         now, origin = self._now(), volume_path(self._work_dir, volume)
         record = TrashRecord(volume, now, now + retention, inside=is_whole_disk(volume) or origin.is_mount())
-        entry = self._entry(secrets.token_hex(4), record, EntryState.MOVING)
+        entry = self._entry(secrets.token_hex(4), record, state)
         self._save(entry)
         self._entries[entry.id] = entry
         return entry
@@ -229,7 +270,8 @@ class Trash:
             # Nobody else writes to a disk that is not granted.
             if entry.record.expires <= self._now() or (not entry.record.inside and _is_short(entry.disk, headroom)):
                 return entry
-        return None
+        abandoned = (entry for entry in self.entries(EntryState.RECEIVING) if entry.record.expires <= self._now())
+        return next(abandoned, None)
 
     def _move_out(self, entry: Entry, volume: Path) -> None:
         log.info("Restoring the persistent volume %s from %s", volume, entry.path)
@@ -296,6 +338,12 @@ def _own(path: Path) -> Path:
     if path.is_symlink() or not _is_trash(path):
         raise NotADirectoryError(f"{path} is not the directory that this agent created")
     return path
+
+
+def _copy_rights(source: Path, target: Path) -> None:
+    status = source.stat()
+    os.chown(target, status.st_uid, status.st_gid)
+    shutil.copystat(source, target)
 
 
 def _move_content(source: Path, target: Path) -> None:

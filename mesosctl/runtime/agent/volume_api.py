@@ -4,6 +4,9 @@
     GET  /set-aside
     POST /trash/restore     {"entry": ID, "volume": PERSISTENCE_ID, "replace": false}, or {"entry": ID, "claim": PREFIX}
     POST /trash/purge       {"entry": ID}
+    POST /trash/receive     {"volume": PERSISTENCE_ID}, answered with {"entry": ID, "path": DIRECTORY}
+
+To fill a volume, a client calls `receive`, writes the data to that directory of the host, and restores the entry.
 
 Access control lists apply as on the master: `view_roles` to see a volume, `destroy_volumes` to take data away from
 one, and `create_volumes` to put data into one.
@@ -44,6 +47,10 @@ class Purge(msgspec.Struct, forbid_unknown_fields=True):
     entry: str
 
 
+class Receive(msgspec.Struct, forbid_unknown_fields=True):
+    volume: str
+
+
 class Restore(msgspec.Struct, forbid_unknown_fields=True):
     entry: str
     volume: str = ""
@@ -63,6 +70,7 @@ class VolumeApi:
             view_route("/set-aside", self._set_aside),
             web.post("/trash/restore", self._restore),
             web.post("/trash/purge", self._purge),
+            web.post("/trash/receive", self._receive),
         ]
 
     async def _list(self, request: web.Request) -> Json:
@@ -104,6 +112,8 @@ class VolumeApi:
         if bool(call.volume) == bool(call.claim):
             raise Refusal(400, "Expecting either 'volume' or 'claim'")
         entry = self._entry(call.entry, permit)
+        if call.claim and entry.state is EntryState.RECEIVING:
+            raise Refusal(409, f"The entry '{entry.id}' is still being received")
         if call.claim:
             permit.require("create_volumes")  # the role of the next volume is not known
             with _reporting_failure():
@@ -111,8 +121,18 @@ class VolumeApi:
             return web.json_response({})
         volume = self._target(call, entry, permit)
         with _reporting_failure():
+            if entry.state is EntryState.RECEIVING:
+                self._keeper.trash.complete(entry)
             self._keeper.restore(entry, volume)
         return web.json_response({})
+
+    async def _receive(self, request: web.Request) -> web.Response:
+        call = await _read(request, Receive)
+        describe(request, target=f"{request.path} {call.volume}")
+        volume = self._writable(call.volume, permit_of(request))
+        with _reporting_failure():
+            entry = self._keeper.trash.receive(volume)
+        return web.json_response({"entry": entry.id, "path": str(entry.inbox)})
 
     async def _purge(self, request: web.Request) -> web.Response:
         permit = permit_of(request)
@@ -129,7 +149,8 @@ class VolumeApi:
         return [each for each in self._keeper.trash.entries(EntryState.KEPT) if each.path.exists()]
 
     def _entry(self, id: str, permit: Permit) -> Entry:
-        entry = next((each for each in self._entries() if each.id == id), None)
+        entries = self._entries() + self._keeper.trash.entries(EntryState.RECEIVING)
+        entry = next((entry for entry in entries if entry.id == id), None)
         if entry is None:
             raise Refusal(404, f"The trash has no entry '{id}'")
         permit.require("destroy_volumes", [_creator(entry.record.volume)])
@@ -137,19 +158,28 @@ class VolumeApi:
 
     def _target(self, call: Restore, entry: Entry, permit: Permit) -> Resource:
         """Return the volume that a call names, if the entry's data can safely be put into it."""
-        volumes = [each for each in self._volumes() if persistence_id(each) == call.volume]
-        if len(volumes) != 1:
-            raise Refusal(404, f"This agent has {len(volumes)} volumes with the id '{call.volume}'")
-        (volume,) = volumes
-        permit.require("create_volumes", [role_of(volume)])
-        permit.require("destroy_volumes", [_creator(volume)])
+        volume = self._writable(call.volume, permit)
         path = self._path(volume)
-        if disk_root(self._keeper.work_dir, volume) != entry.disk or path.is_mount():
+        if entry.record.inside:
+            is_on_its_disk = entry.origin == path
+        else:
+            is_on_its_disk = disk_root(self._keeper.work_dir, volume) == entry.disk and not path.is_mount()
+        if not is_on_its_disk:
             raise Refusal(409, f"Volume '{call.volume}' is not on the disk {entry.disk}")
         if users := self._users(volume):
             raise Refusal(409, f"Volume '{call.volume}' is used by {', '.join(users)}")
         if has_data(path) and not call.replace:
             raise Refusal(409, f"Volume '{call.volume}' is not empty")
+        return volume
+
+    def _writable(self, id: str, permit: Permit) -> Resource:
+        """Return the volume with this persistence id, if the client may replace its data."""
+        volumes = [volume for volume in self._volumes() if persistence_id(volume) == id]
+        if len(volumes) != 1:
+            raise Refusal(404, f"This agent has {len(volumes)} volumes with the id '{id}'")
+        (volume,) = volumes
+        permit.require("create_volumes", [role_of(volume)])
+        permit.require("destroy_volumes", [_creator(volume)])
         return volume
 
     def _volumes(self) -> list[Resource]:

@@ -85,6 +85,8 @@ class VolumeKeeper:
             except OSError as error:
                 entry.is_stuck = True
                 log.error("The destroyed volume %s stays where it is until it expires: %s", entry.origin, error)
+        with suppress(OSError):  # they expire anyway
+            self.trash.abandon_receiving(volumes.values())
         for (path, _), volume in volumes.items():
             try:
                 self.trash.hand_over(volume)
