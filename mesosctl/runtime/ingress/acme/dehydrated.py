@@ -16,7 +16,7 @@ import re
 import shlex
 import signal
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from mesosctl.runtime.balancing.haproxy import write_atomically
@@ -27,14 +27,31 @@ RUN_SECONDS = 180
 _MOST_RUNS = 8
 _LONGEST_REASON = 400
 _VALIDATION_ERRORS = ("connection", "dns", "incorrectResponse", "tls", "unauthorized")
+_LINK = re.compile(r"https://\S{1,2000}")
+_TEMPORARY_FILES = "/tmp"
+"""HAProxy's user must be able to enter every folder of the path, because the Rust `mktemp` makes it absolute."""
+_QUIET_OPENSSL = """\
+quiet_openssl() { if [[ "$1 ${2-}" == "req -verify" ]]; then openssl "$@" >/dev/null; else openssl "$@"; fi; }
+OPENSSL=quiet_openssl
+"""
+"""From 3.2 on, OpenSSL prints its verdict on a request, and dehydrated before 0.7.2 takes the words for host names."""
 
 
 class OrderError(Exception):
     """`kind` is `validation`, `rate-limit`, `unreachable`, `refused` or `host`."""
 
     def __init__(self, kind: str, reason: str, retry_after: int = 0) -> None:
-        super().__init__(" ".join(reason.split())[:_LONGEST_REASON])
+        super().__init__(_shortened(" ".join(reason.split())))
         self.kind, self.retry_after = kind, retry_after
+
+
+def _shortened(reason: str) -> str:
+    """A link stays whole: Let's Encrypt resumes the orders for a paused name only once somebody has followed it."""
+    for link in _LINK.finditer(reason):
+        if link.end() > _LONGEST_REASON:
+            beginning = reason[: min(link.start(), _LONGEST_REASON)]
+            return f"{beginning.rstrip()} {link[0]}".lstrip()
+    return reason[:_LONGEST_REASON]
 
 
 class Dehydrated:
@@ -46,10 +63,10 @@ class Dehydrated:
     async def order(self, name: str, settings: IngressSettings, acme: AcmeSettings) -> str:
         """A new chain with its key. Raises OrderError and OSError."""
         request, key = pem.signing_request(name)
-        with tempfile.TemporaryDirectory(prefix="order-", dir=settings.run_dir) as temporary:
-            folder, user = Path(temporary), pwd.getpwnam(settings.user)
+        user = pwd.getpwnam(settings.user)
+        with _order_folder() as folder:
             async with self._registering:  # two orders would each create the account
-                files = {"config": _configuration(acme), "request.pem": request, "ca.pem": acme.authorities}
+                files = {"config": _configuration(acme, folder), "request.pem": request, "ca.pem": acme.authorities}
                 files["account.pem"] = await _account_key(settings.acme_dir, acme)
                 for file, content in files.items():
                     (folder / file).write_text(content)
@@ -76,6 +93,16 @@ class Dehydrated:
         return b""
 
 
+@contextlib.contextmanager
+def _order_folder() -> Iterator[Path]:
+    """A private folder to hand to the user. The one around it stays root's, so the user cannot replace it by a link."""
+    with tempfile.TemporaryDirectory(prefix="mesos-ingress-", dir=_TEMPORARY_FILES) as outer:
+        folder = Path(outer, "order")
+        folder.mkdir(mode=0o700)
+        folder.parent.chmod(0o711)
+        yield folder
+
+
 async def _account_key(folder: Path, acme: AcmeSettings) -> str:
     """Another server or mail address gets another account."""
     digest = hashlib.sha256(f"{acme.directory} {acme.email}".encode()).hexdigest()
@@ -85,12 +112,19 @@ async def _account_key(folder: Path, acme: AcmeSettings) -> str:
     return file.read_text()
 
 
-def _configuration(acme: AcmeSettings) -> str:
-    """Paths are relative, because the user may not enter the folders above its own."""
+def _configuration(acme: AcmeSettings, folder: Path) -> str:
+    """A bash script, which dehydrated sources."""
     options = "--proto =https --show-error --connect-timeout 20 --max-time 60"
-    options += " --cacert ca.pem" if acme.authorities else ""
-    values = {"CA": acme.directory, "CONTACT_EMAIL": acme.email, "API": "2", "WELLKNOWN": ".", "CURL_OPTS": options}
-    return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items())
+    if acme.authorities:
+        options += f" --cacert {folder / 'ca.pem'}"
+    values = {
+        "CA": acme.directory,
+        "CONTACT_EMAIL": acme.email,
+        "API": "2",
+        "WELLKNOWN": str(folder),
+        "CURL_OPTS": options,
+    }
+    return "".join(f"{name}={shlex.quote(value)}\n" for name, value in values.items()) + _QUIET_OPENSSL
 
 
 async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *arguments: str) -> str:
@@ -98,12 +132,12 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
     failed_runs: list[str] = []
     while True:
         process = await asyncio.create_subprocess_exec(
-            *(acme.program, "--config", "./config", "--no-lock", "--privkey", "account.pem", *arguments),
+            *(acme.program, "--config", folder / "config", "--no-lock", "--privkey", "account.pem", *arguments),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
             cwd=folder,
-            env={"PATH": "/usr/bin:/bin", "HOME": ".", "TMPDIR": ".", **acme.environment},
+            env={"PATH": "/usr/bin:/bin", "HOME": str(folder), "TMPDIR": str(folder), **acme.environment},
             user=user.pw_uid,
             group=user.pw_gid,
             extra_groups=(),

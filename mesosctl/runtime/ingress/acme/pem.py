@@ -5,7 +5,9 @@ from __future__ import annotations
 import functools
 import os
 import ssl
+import tempfile
 from datetime import UTC, datetime, timedelta
+from typing import IO
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
@@ -60,7 +62,7 @@ def names(chain: str) -> frozenset[str]:
 
 def is_usable(chain: str, name: str) -> bool:
     """Whether OpenSSL can serve a name with a chain and its key. One that HAProxy refuses would block every reload."""
-    with open(os.memfd_create("chain"), "w") as file:  # also works on a full disk
+    with _file_in_memory() as file:
         file.write(chain)
         file.flush()
         try:
@@ -68,6 +70,13 @@ def is_usable(chain: str, name: str) -> bool:
         except ssl.SSLError:
             return False
     return name in names(chain)
+
+
+def _file_in_memory() -> IO[str]:
+    """A file without a name, which also works on a full disk. conda's Python is built without `os.memfd_create`."""
+    if hasattr(os, "memfd_create"):
+        return open(os.memfd_create("chain"), "w")
+    return tempfile.TemporaryFile("w", dir="/dev/shm")
 
 
 def _subject(name: str) -> x509.Name:

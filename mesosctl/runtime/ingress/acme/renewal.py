@@ -160,6 +160,10 @@ class CertificateRenewal:
             record = self._failed(name, record, error)
         except (OSError, ValueError) as error:
             record = self._failed(name, record, OrderError("host", str(error)))
+        except Exception as error:
+            # Nobody awaits this task. A bug will not heal in a minute, and each attempt may use up a certificate.
+            log.exception("the order for %s has ended unexpectedly", name)
+            record = self._failed(name, record, OrderError("host", f"unexpected error: {error!r}", DAY))
         try:
             self._store(name, record)
         except OSError as error:
