@@ -1,6 +1,6 @@
 """The root file system of machines with a kernel of their own, kept until its recipe changes.
 
-It is a lab's baked image with SELinux and the kernel's modules added, as an ext4 file system. Its files are labelled
+It is a lab's baked image with SELinux, AppArmor and the kernel's modules, as ext4. Its files are labelled
 here, so that a machine may enforce from its first boot on: setfiles(8) needs no SELinux where it runs. root accepts a
 key that is kept beside it. Needs root, a Docker engine, and Debian's user-mode-linux.
 """
@@ -25,7 +25,7 @@ FOLDER = MACHINE_STATE / "machines"
 MODULES = Path("/usr/lib/uml/modules")
 SIZE = 4 << 30
 """Bytes that the file system may hold; the file takes what it does hold."""
-PACKAGES = "selinux-utils policycoreutils selinux-policy-default"
+PACKAGES = "apparmor selinux-utils policycoreutils selinux-policy-default"
 INSTALL = (
     f"apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install --yes --no-install-recommends {PACKAGES} "
     "&& apt-get clean && rm -rf /var/lib/apt/lists/*"
