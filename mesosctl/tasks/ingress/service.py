@@ -55,7 +55,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     unit = IngressUnit(cluster.name, f"{CURRENT}/libexec/mesos/{SERVICE}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
     return [
-        *haproxy_package(cluster, facts),
+        *haproxy_package(cluster, facts, *acme.packages(cluster)),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
         *(File(path=path, content=content, mode="0600", secret=True) for path, content in files.items()),
@@ -75,12 +75,11 @@ def answers(cluster: Cluster) -> str:
     return f"{get('127.0.0.1', str(cluster.settings(Ingress).http_port), '/')} | grep -q '^No app has this host name'"
 
 
-def haproxy_package(cluster: Cluster, facts: Facts) -> list[Resource]:
+def haproxy_package(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
     if not facts.package_manager:
         return []
-    names = ("haproxy", *([acme.PACKAGE] if cluster.settings(Ingress).acme else []))
     return [
-        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)),
+        Packages(names=("haproxy", *further_packages), manager=facts.package_manager, proxy=environment(cluster)),
         # Debian starts a service when it installs it. One that was there before is not ours to stop.
         Command(
             name=f"haproxy disabled in favour of {SERVICE}",
