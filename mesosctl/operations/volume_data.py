@@ -8,11 +8,12 @@ outside only after everything else. It always unpacks into a new directory that 
 from __future__ import annotations
 
 import shlex
+import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 
-from mesosctl.clients.trash import Inbox
+from mesosctl.clients.trash import Inbox, StoredVolume
 from mesosctl.clients.volumes import NotFoundOnAgent, Volume
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
@@ -20,6 +21,8 @@ from mesosctl.operations.context import Context
 from mesosctl.text import printable
 from mesosctl.transport import Completed, Connection
 
+AWAIT_SECONDS = 120
+"""How long an agent may take to create a volume, or to remove the container that used it."""
 FILES_CHANGED = 1
 """The exit status of GNU tar if files changed while it read them."""
 NO_TAR, NO_ROOM = 90, 91
@@ -60,6 +63,31 @@ FLUSH = "sync -f .\n"
 class Filled:
     disarmed: int = 0
     """How many devices were left out, and files lost their set-user-ID or set-group-ID bit."""
+
+
+def await_volume(context: Context, persistence_id: str, host: str = "") -> StoredVolume:
+    """Wait until the agent of `host`, or any, has this volume and no executor holds it. Marathon knows that earlier."""
+    hosts = [context.cluster.host(host)] if host else None
+    deadline = time.monotonic() + AWAIT_SECONDS
+    with context.apis() as apis:
+        while True:
+            holdings = apis.trash().holdings(hosts)
+            listed = [volume for agent in holdings for volume in agent.volumes if volume.id == persistence_id]
+            if listed and not listed[0].used_by:
+                return listed[0]
+            if time.monotonic() > deadline:
+                state = f"is still used by {', '.join(listed[0].used_by)}" if listed else "is not reported by its agent"
+                raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
+            time.sleep(0.2)
+
+
+def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
+    """The same chunks. `on_progress` gets the number of bytes so far."""
+    total = 0
+    for chunk in chunks:
+        total += len(chunk)
+        on_progress(total)
+        yield chunk
 
 
 def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
@@ -104,15 +132,13 @@ def copy_volume(
     """Fill a volume with an exact copy of another. Returns the size of the stream; `on_progress` gets its growth."""
     copied = 0
 
-    def counted(chunks: Iterable[bytes]) -> Iterator[bytes]:
+    def note(total: int) -> None:
         nonlocal copied
-        for chunk in chunks:
-            copied += len(chunk)
-            on_progress(copied)
-            yield chunk
+        copied = total
+        on_progress(total)
 
     with closing(read_volume(context, source)) as chunks:
-        fill_volume(context, target, counted(chunks), is_trusted=True)
+        fill_volume(context, target, counted(chunks, note), is_trusted=True)
     return copied
 
 
