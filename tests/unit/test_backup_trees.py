@@ -5,6 +5,7 @@ from __future__ import annotations
 import zlib
 from urllib.parse import quote
 
+import msgspec
 import pytest
 
 from mesosctl.errors import RefusedError
@@ -16,9 +17,10 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
 from mesosctl.runtime.master.agent_records import AGENTS
 from mesosctl.runtime.master.draining import GONE, RESTRICTIONS
-from mesosctl.runtime.master.maintenance import MACHINES
+from mesosctl.runtime.master.maintenance import MACHINES, Machine
 from mesosctl.runtime.master.quota import QUOTAS
 from mesosctl.runtime.master.weights import WEIGHTS
+from mesosctl.runtime.protocol.basics import MachineID, MachineInfo
 from mesosctl.runtime.stored_data import UnknownFormatError, read_counter
 
 
@@ -83,12 +85,28 @@ BACKUP = cluster(
 def test_a_new_cluster_keeps_its_agents_and_gets_no_instances_of_others() -> None:
     new = cluster(("S0", "T1"), {f"{GONE.name}/T0": b"{}"}, {records.FRAMEWORK: b'"F2"'})
     masters, marathon = trees.masters(BACKUP, new), trees.marathon(BACKUP, new)
-    assert keys(masters) == {"agents/S0", "agents/T1", "gone/T0", "weights/dev", "restrictions/S0"}
+    assert keys(masters) == {"agents/S0", "agents/T1", "gone/T0", "weights/dev"}
     assert keys(marathon) == {"framework", "app:/web", "app:/web@v1", "pod:/pod", "instance:web.1"}
     assert all(path.rpartition("/")[0] in masters for path in masters if path)
     assert b'"F1"' in {node.data for node in marathon.values()}, "its tasks may still run"
     assert trees.without_volumes(BACKUP, new) == ["/db"]
     assert trees.tasks(BACKUP) == {"/web": 2, "/db": 1}
+
+
+def test_drains_stay_as_they_are_now() -> None:
+    present = cluster(("S0", "S1", "S2"), {f"{RESTRICTIONS.name}/S2": b"{}"}, {})
+    assert {key for key in keys(trees.masters(BACKUP, present)) if "restrictions" in key} == {"restrictions/S2"}
+
+
+@pytest.mark.parametrize(
+    ("then", "now", "is_restored"), [("DOWN", "", False), ("DOWN", "DOWN", True), ("DRAINING", "", True)]
+)
+def test_a_machine_that_is_up_again_is_not_taken_down(then: str, now: str, is_restored: bool) -> None:
+    def with_machine(mode: str) -> Data:
+        machine = Machine(MachineInfo(id=MachineID("h1"), mode=MachineInfo.Mode(mode or "UP")), 0)
+        return cluster(("S0",), {f"{MACHINES.name}/h1": msgspec.json.encode(machine)} if mode else {}, {})
+
+    assert ("machines/h1" in keys(trees.masters(with_machine(then), with_machine(now)))) is is_restored
 
 
 def test_a_marathon_with_tasks_stays_the_same_framework_and_so_ends_them() -> None:

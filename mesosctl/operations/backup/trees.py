@@ -34,8 +34,8 @@ FRAMEWORK, HANDOVER, INSTANCE = "framework", "handover", "instance:"
 SECRET = "secret:"
 JOB, JOBS_CURRENT = "job:", "jobs-current"
 """Without the second key, Marathon starts no run that was planned before the restore: it may have happened."""
-AGENT, RESTRICTION, GONE = "agents/", "restrictions/", "gone/"
-SETTINGS = {"quotas/": "quota of", "weights/": "weight of", "machines/": "maintenance of"}
+AGENT, RESTRICTION, GONE, MACHINE = "agents/", "restrictions/", "gone/", "machines/"
+SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenance of"}
 """What operators have set in the masters."""
 
 
@@ -264,22 +264,27 @@ def write_marathon(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, on_agen
 
 
 def masters(backup: Data, present: Data) -> Nodes:
-    """The registry of the backup with the cluster's present agents: masters wait for all agents that it names."""
+    """The registry of the backup, with the agents as they are now: masters wait for all agents that it names, and a
+    drain or a maintenance that has ended since must not begin again."""
     if REGISTRY not in backup.mesos:
         return {}
-    known = agents(present)
     found = {}
     for path, node in backup.mesos.items():
-        key = _key(path)
-        if not key.startswith(AGENT) and not (
-            key.startswith(RESTRICTION) and key.removeprefix(RESTRICTION) not in known
-        ):
+        has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
+        if not _key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
             found[path] = node
     for path, node in present.mesos.items():
         if _key(path).startswith((AGENT, RESTRICTION, GONE)):
             found[path] = node
             found.setdefault(path.rpartition("/")[0], Znode())
     return found
+
+
+def _is_down(path: str, node: Znode | None) -> bool:
+    """Whether this is the record of a machine that is down for maintenance, which shuts its agents out."""
+    if node is None or not _key(path).startswith(MACHINE):
+        return False
+    return bool(_decoded(node).get("info", {}).get("mode") == "DOWN")
 
 
 def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> Nodes:
