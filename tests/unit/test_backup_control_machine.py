@@ -157,6 +157,16 @@ def test_an_edit_that_is_undone_travels_too(anna: Machine, bea: Machine) -> None
     assert len(list(bea.inventory.parent.glob("inventory.yaml.before-import*"))) == 2
 
 
+def test_an_export_of_a_release_without_revisions_replaces_no_later_inventory(anna: Machine) -> None:
+    old = control_machine.collect(anna.inventory, read(anna.inventory), anna.cluster)
+    state = {name: file for name, file in old.state.items() if name != control_machine.REVISIONS}
+    anna.inventory.write_text(anna.inventory.read_text() + "# edited\n")
+    anna.export()
+    noted = anna.state.revisions.read_bytes()
+    assert anna.take(msgspec.structs.replace(old, state=state)) == []
+    assert anna.state.revisions.read_bytes() == noted
+
+
 @pytest.mark.parametrize("name", ["secrets.json", "ca.pem", "operator-password", "id_ed25519", "inventory.yaml"])
 def test_a_damaged_file_is_replaced(name: str, anna: Machine) -> None:
     secure(anna)

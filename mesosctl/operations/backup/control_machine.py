@@ -76,10 +76,8 @@ def remember(contents: Contents) -> None:
     state = ClusterState(state_home() / contents.cluster)
     with state_folder(state):
         noted = _noted(state)
-        news = {name: each for name, each in _revisions(contents).items() if each.is_news_to(noted[name])}
-        write_private(
-            state.revisions, revisions.text({**{name: each for name, each in noted.items() if each.number}, **news})
-        )
+        known = {name: revision for name, revision in noted.items() if revision.number}
+        write_private(state.revisions, revisions.text(known | _news(contents, noted)))
 
 
 @contextmanager
@@ -139,8 +137,7 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
             fix="choose another file with --inventory",
         )
     state = ClusterState(state_home() / contents.cluster)
-    noted = _noted(state)
-    news = {name for name, revision in _revisions(contents).items() if revision.is_news_to(noted[name])}
+    news = _news(contents, _noted(state))
     # An inventory is not valid either while the secrets that it needs are damaged.
     is_damaged = bool(loaded and not loaded.cluster and not _is_damaged(state))
     yield from _edited(inventory, contents.inventory, "inventory", is_news=INVENTORY in news, is_damaged=is_damaged)
@@ -192,6 +189,16 @@ def _file(path: Path) -> BackupFile:
 
 def _noted(state: ClusterState) -> dict[str, Revision]:
     return defaultdict(Revision, revisions.parse(_content(state.revisions)))
+
+
+def _news(contents: Contents, noted: dict[str, Revision]) -> dict[str, Revision]:
+    """The revisions in an export that this machine has not seen. One without notes is older than any note."""
+    is_numbered = REVISIONS in contents.state
+    return {
+        name: revision
+        for name, revision in _revisions(contents).items()
+        if revision.is_news_to(noted[name]) and (is_numbered or not noted[name].number)
+    }
 
 
 def _revisions(contents: Contents) -> dict[str, Revision]:
