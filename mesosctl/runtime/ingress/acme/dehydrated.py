@@ -132,7 +132,7 @@ async def _run(folder: Path, user: pwd.struct_passwd, acme: AcmeSettings, *argum
     failed_runs: list[str] = []
     while True:
         process = await asyncio.create_subprocess_exec(
-            *(acme.program, "--config", folder / "config", "--no-lock", "--privkey", "account.pem", *arguments),
+            *(acme.program, "--config", f"{folder}/config", "--no-lock", "--privkey", "account.pem", *arguments),
             stdin=asyncio.subprocess.DEVNULL,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
