@@ -132,6 +132,18 @@ def test_stuck_deployment_fires_until_it_ends(rules: Rules) -> None:
     rules.check(marathon(SETTLED | stuck), "DeploymentStuck", {"1m": [], "2m": firing, "4m": firing, "5m": []})
 
 
+def test_unserved_app_fires_until_its_url_is_confirmed(rules: Rules) -> None:
+    series = {f'not_served{{{APP},reason="taken"}}': "1x11 stale", f"serving_unconfirmed{{{APP}}}": "_x12 1x7 stale"}
+    firing = of_app("The app /shop/web is not served: taken. Next: mesosctl app show /shop/web", "critical")
+    rules.check(marathon(SETTLED | series), "AppNotServed", {"1m45s": [], "2m": firing, "4m": firing, "5m": []})
+
+
+def test_failed_order_fires_unless_the_second_attempt_succeeds(rules: Rules) -> None:
+    series = marathon(SETTLED | {f'order_failing{{{APP},reason="NXDOMAIN"}}': "1x4 stale _x2 1x15 stale"})
+    firing = of_app("The app /shop/web gets no new certificate: NXDOMAIN. Next: mesosctl app show /shop/web")
+    rules.check(series, "CertificateOrderFailed", {"3m": [], "5m": firing, "6m": []})
+
+
 def test_missed_run_fires_at_once(rules: Rules) -> None:
     series = marathon(SETTLED | {'job_missing{id="shop.dump",reason="full"}': "1"})
     summary = "The job shop.dump has missed a run: full. Next: mesosctl job history shop.dump"

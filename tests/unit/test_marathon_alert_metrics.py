@@ -8,13 +8,22 @@ from msgspec.structs import replace
 from mesosctl.marathon_model import Setup
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.marathon_model.job_admission import admit_job
-from mesosctl.runtime.marathon.api.alert_metrics import SHOWN_SECONDS, STALLED_SECONDS, of_app, of_job
+from mesosctl.runtime.marathon.api.alert_metrics import (
+    SHOWN_SECONDS,
+    STALLED_SECONDS,
+    of_app,
+    of_job,
+    of_orders,
+    of_urls,
+)
+from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
 from mesosctl.runtime.marathon.jobs.structs import JobState, MissedRuns, Run, RunTask
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
 from tests.unit.test_jobs_api import NIGHTLY, job
 from tests.unit.test_marathon_core_diagnosis import APP, crash, crash_loop, diagnosis, launch
+from tests.unit.test_marathon_serving import SHOP, Cluster
 
 NOW = 10_000.0
 
@@ -81,6 +90,32 @@ def test_deployment_without_a_ready_instance_is_stuck_in_the_end() -> None:
 )
 def test_job_is_failing_until_a_run_succeeds_and_for_at_least_a_minute(nightly, runs, is_failing) -> None:
     assert list(of_job(nightly, JobState(finished=runs), NOW)) == [("job.failing", "exit status 3", 1)] * is_failing
+
+
+def test_url_is_not_served_if_one_host_says_so_and_unconfirmed_while_one_is_silent() -> None:
+    cluster = Cluster()
+    cluster.deploy(SHOP)
+    assert not list(of_urls(cluster.diagnosis.urls))
+    cluster.report("h2", *cluster.refusals())
+    reason = "https://shop.example/: the ingress on h2 cannot connect to its tasks: connection refused"
+    assert list(of_urls(cluster.diagnosis.urls)) == [("not.served", reason, 1)]
+    cluster.clock.advance(STALE_SECONDS)
+    cluster.report("h1")
+    assert list(of_urls(cluster.diagnosis.urls)) == [("serving.unconfirmed", "", 1)]
+
+
+def test_failed_order_belongs_to_the_app_of_its_name_until_that_host_reports_a_success() -> None:
+    cluster = Cluster()
+    cluster.deploy(SHOP)
+    serving, app = cluster.marathon.serving, cluster.marathon.apps["/web"]
+    cluster.report("h2", failed_orders={"shop.example": "NXDOMAIN", "other.example": "timeout"})
+    cluster.clock.advance(STALE_SECONDS)
+    cluster.report("h1")
+    reason = "the order for shop.example has failed on h2: NXDOMAIN"
+    assert list(of_orders(serving.failed_orders(app))) == [("order.failing", reason, 1)]
+    assert [(warning.code, warning.message) for warning in serving.warnings(app)] == [("order-failed", reason)]
+    cluster.report("h2")
+    assert not list(of_orders(serving.failed_orders(app)))
 
 
 def test_run_that_is_restarted_without_end_is_failing(nightly: JobSpec) -> None:

@@ -123,5 +123,7 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     faults: dict[str, tuple[RouteFault, ...]] = {}
     uncertified: frozenset[_Text] = frozenset()
     """Host names for which it has no certificate, and will not order one."""
+    failed_orders: dict[_Text, _Text] = {}
+    """Why the last order from the ACME server has failed, by host name."""
     refusal: _Text = ""
     """Why HAProxy does not take a new configuration."""

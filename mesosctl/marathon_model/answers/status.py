@@ -134,6 +134,8 @@ class WarningCode(StrEnum):
     INGRESS_LABEL = "ingress-label"
     """A `HAPROXY_` label has no effect."""
     NO_CERTIFICATE = "no-certificate"
+    ORDER_FAILED = "order-failed"
+    """An ingress host could not get or renew a certificate from the ACME server."""
     TASKS_UNREACHABLE = "tasks-unreachable"
     """An ingress host reaches only some of the tasks."""
     NAME = "name"

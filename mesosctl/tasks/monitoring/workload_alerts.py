@@ -51,6 +51,21 @@ WORKLOAD_ALERTS = (
         held_by=("deploying",),
     ),
     WorkloadAlert(
+        name="AppNotServed",
+        metric="not_served",
+        severity="critical",
+        minutes=2,
+        summary=_summary(f"The {_APP} is not served", "app show"),
+        held_by=("serving_unconfirmed",),
+    ),
+    WorkloadAlert(
+        name="CertificateOrderFailed",
+        metric="order_failing",
+        severity="warning",
+        minutes=3,  # by then the second attempt has failed too
+        summary=_summary(f"The {_APP} gets no new certificate", "app show"),
+    ),
+    WorkloadAlert(
         name="JobFailed",
         metric="job_failing",
         severity="critical",

@@ -23,6 +23,7 @@ log = logging.getLogger(__name__)
 MINUTE, HOUR, DAY = 60, 3600, 86400
 _PARALLEL_ORDERS = 4
 _LONGEST_WAIT = 7 * DAY
+_LONGEST_REPORTED = 400
 _replace = msgspec.structs.replace
 
 
@@ -127,6 +128,11 @@ class CertificateRenewal:
             }
             for name, record in records.items()
         ]
+
+    def failures(self) -> dict[str, str]:
+        """Why the last order has failed, by host name; short enough for the report to Marathon."""
+        records = {name: self._record(name) for name in self._names}
+        return {name: record.reason[:_LONGEST_REPORTED] for name, record in records.items() if record.failure}
 
     def _record(self, name: str) -> CertificateRecord:
         return self._records.get(name) or CertificateRecord()

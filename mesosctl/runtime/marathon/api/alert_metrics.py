@@ -6,13 +6,15 @@ leaves out counts and times that change with every scrape, because each new valu
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from mesosctl.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
 from mesosctl.marathon_model.answers.release import CRASHES
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.runtime.http.prometheus import Exposition
+from mesosctl.runtime.marathon.core.symptoms import describe_unserved, unserved
 from mesosctl.runtime.marathon.jobs.structs import JobState, Run
 
 SHOWN_SECONDS = 60
@@ -26,6 +28,9 @@ _ABOUT = {
     "crash.looping": "An app or a pod with an instance that keeps crashing",
     "deploying": "An app or a pod that is being deployed",
     "deploying.stuck": "An app or a pod whose deployment is unlikely to finish",
+    "not.served": "An app with a URL that its labels ask for, and that the ingress does not serve",
+    "serving.unconfirmed": "An app with such a URL, for which it cannot be told at the moment",
+    "order.failing": "Host names of an app whose last order from the ACME server has failed",
     "job.failing": "A job whose last run has failed, or whose active run keeps failing",
     "job.missing": "A job that has not run since a planned time was missed",
 }
@@ -56,6 +61,19 @@ def of_app(diagnosis: Diagnosis) -> Iterator[AlertCondition]:
     if available < counts.desired:
         reason = f"{available} of {counts.desired} are available; {cause or 'the others are still starting'}"
         yield AlertCondition("instances.missing", reason, counts.desired - available)
+
+
+def of_urls(urls: Sequence[AppUrl]) -> Iterator[AlertCondition]:
+    """An app without ready instances has other alerts."""
+    if url := unserved(urls):
+        yield AlertCondition("not.served", describe_unserved(url))
+    elif any(url.required and url.state != UrlState.SERVED and url.reason != UrlReason.NO_INGRESS for url in urls):
+        yield AlertCondition("serving.unconfirmed")
+
+
+def of_orders(failures: Iterable[str]) -> Iterator[AlertCondition]:
+    if messages := list(failures):
+        yield AlertCondition("order.failing", messages[0], len(messages))
 
 
 def of_job(job: JobSpec, state: JobState, now: float) -> Iterator[AlertCondition]:

@@ -25,6 +25,7 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_views import add_metrics
 from mesosctl.runtime.marathon.api.statistics import counts
 from mesosctl.runtime.marathon.api.views import tasks_of
+from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
 from mesosctl.runtime.stored_data import UnknownFormatError
@@ -67,20 +68,13 @@ class System:
         return answer(request, {"version": "4.0.0", "gauges": gauges, "counters": counters, **others})
 
     async def prometheus(self, request: web.Request) -> web.Response:
-        found = Exposition()
+        exposition = Exposition()
         for kind, values in (("gauge", self._gauges()), ("counter", self._counters())):
             for name, value in values.items():
-                found.add(name, value, kind, f"{name} in /metrics")
-        for each in self._context.core.diagnoses() if self._context.core else ():
-            if each.cause:
-                labels = {"id": each.id, "kind": each.kind, "status": each.status, "cause": each.cause}
-                found.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", labels)
-            alert_metrics.add(found, alert_metrics.of_app(each), id=each.id, kind=each.kind)
+                exposition.add(name, value, kind, f"{name} in /metrics")
         if core := self._context.core:
-            add_metrics(core.jobs, found)
-            for id, job in core.jobs.jobs.items():
-                alert_metrics.add(found, alert_metrics.of_job(job, core.jobs.state(id), core.now), id=id)
-        return web.Response(body=found.text().encode(), headers={hdrs.CONTENT_TYPE: CONTENT_TYPE})
+            _add_workloads(exposition, core)
+        return web.Response(body=exposition.text().encode(), headers={hdrs.CONTENT_TYPE: CONTENT_TYPE})
 
     async def info(self, request: web.Request) -> web.Response:
         context, flags = self._context, self._context.flags
@@ -218,3 +212,18 @@ def _file(request: web.Request, name: str) -> str | None:
     if url.scheme != "file" or url.netloc or path.endswith("/") or "\0" in path or url.query:
         raise ValidationError(Violation(f"/{name}", "must be file:/// with the path of a file"))
     return path
+
+
+def _add_workloads(exposition: Exposition, core: Marathon) -> None:
+    for diagnosis in core.diagnoses():
+        labels = {"id": diagnosis.id, "kind": diagnosis.kind}
+        if diagnosis.cause:
+            trouble = labels | {"status": diagnosis.status, "cause": diagnosis.cause}
+            exposition.add(_TROUBLE, 1, "gauge", "An app or a pod that is failing, waiting or unhealthy", trouble)
+        alert_metrics.add(exposition, alert_metrics.of_app(diagnosis), **labels)
+        alert_metrics.add(exposition, alert_metrics.of_urls(diagnosis.urls), **labels)
+        if app := core.apps.get(diagnosis.id):
+            alert_metrics.add(exposition, alert_metrics.of_orders(core.serving.failed_orders(app)), **labels)
+    add_metrics(core.jobs, exposition)
+    for id, job in core.jobs.jobs.items():
+        alert_metrics.add(exposition, alert_metrics.of_job(job, core.jobs.state(id), core.now), id=id)

@@ -104,6 +104,8 @@ class Serving:
 
     def warnings(self, app: RunSpec) -> Iterator[AppWarning]:
         """What is wrong with URLs that are served all the same."""
+        for message in self.failed_orders(app):
+            yield AppWarning(code=WarningCode.ORDER_FAILED, message=message, fix="mesosctl doctor says what to do")
         owned = self._routes.apps.get(app.id)
         reports = [self._received[host].report for host in self._hosts() if self._is_fresh(host)]
         for port in self._ports(owned) if owned and reports else ():
@@ -120,6 +122,17 @@ class Serving:
                     share = f"{len(unreachable)} of {len(port.ready)} tasks"
                     message = f"the ingress on {report.host} cannot reach {share}: {unreachable[0].message}"
                     yield AppWarning(code=WarningCode.TASKS_UNREACHABLE, message=message)
+
+    def failed_orders(self, app: RunSpec) -> Iterator[str]:
+        """A message for each host name whose last ACME order has failed. A silent host's last report still counts."""
+        owned = self._routes.apps.get(app.id)
+        if owned is None:
+            return
+        reports = [self._received[host].report for host in self._hosts() if host in self._received]
+        for name in dict.fromkeys(name for route in owned.exposure.routes for name in route.hosts):
+            if failing := [report for report in reports if name in report.failed_orders]:
+                hosts = ", ".join(report.host for report in failing)
+                yield f"the order for {name} has failed on {hosts}: {failing[0].failed_orders[name]}"
 
     def _hosts(self) -> list[str]:
         """The ingress hosts: those that report, and those that they know of."""
