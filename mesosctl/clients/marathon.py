@@ -252,6 +252,10 @@ class MarathonClient:
         """The JSON of any other request, for the clients that build on this one."""
         return self._json(self._ask(method, path, body, query))
 
+    def duplicate(self) -> MarathonClient:
+        """A client of the same servers, for another thread."""
+        return MarathonClient([server.duplicate() for server in self._servers])
+
     def close(self) -> None:
         for server in self._servers:
             server.close()

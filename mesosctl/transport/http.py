@@ -8,6 +8,7 @@ Certificates and their names are always verified.
 from __future__ import annotations
 
 import base64
+import copy
 import errno
 import http.client
 import json
@@ -105,6 +106,12 @@ class HttpServer:
         """Host and port."""
         host = f"[{self._host}]" if ":" in self._host else self._host
         return f"{host}:{self._port}"
+
+    def duplicate(self) -> HttpServer:
+        """The same server with a connection of its own, for another thread."""
+        twin = copy.copy(self)
+        twin._connection = None
+        return twin
 
     def get(self, path: str, query: Mapping[str, Any] | None = None) -> HttpAnswer:
         return self.request("GET", path, query=query)

@@ -85,6 +85,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/groups/{group}/versions/{name}": READ,
     "GET /v2/tasks": READ,
     "POST /v2/tasks/delete": DEPLOY,
+    "GET /v2/volumes": READ,
     "GET /v2/deployments": READ,
     "DELETE /v2/deployments/{id}": DEPLOY,
     "GET /v2/queue": READ,

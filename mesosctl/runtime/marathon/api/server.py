@@ -32,6 +32,7 @@ from mesosctl.runtime.marathon.api.pods import Pods
 from mesosctl.runtime.marathon.api.proxy import Proxy
 from mesosctl.runtime.marathon.api.queue import Queue
 from mesosctl.runtime.marathon.api.redaction import redact_answers
+from mesosctl.runtime.marathon.api.residents import ResidentRoutes
 from mesosctl.runtime.marathon.api.rights import authorize
 from mesosctl.runtime.marathon.api.secrets import SecretRoutes
 from mesosctl.runtime.marathon.api.set_aside import SetAsideRoutes
@@ -47,6 +48,7 @@ _PARTS = (
     Jobs,
     VerdictRoutes,
     Tasks,
+    ResidentRoutes,
     DeploymentRoutes,
     Queue,
     Diagnoses,

@@ -224,7 +224,7 @@ class Diagnoser:
         queued = [instance for instance in active if instance.task is None]
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
-        refusal = self._refusal_to_launch(self._definition(queued[0])) if queued else None
+        refusal = self._refusal_to_launch(queued) if queued else None
         is_merely_starting = idle is None or (connected and not declined and idle < OFFER_SECONDS)
         if is_merely_starting and not refusal:
             queued = []
@@ -256,12 +256,15 @@ class Diagnoser:
         )
         return _Unplaced(blocked, details)
 
-    def _refusal_to_launch(self, spec: RunSpec) -> Obstacle | None:
+    def _refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Why Marathon itself launches nothing, whatever the agents offer."""
+        spec = self._definition(queued[0])
         if reason := self._launcher.set_aside_reason(spec):
             return Obstacle("set-aside", reason)
         if problem := self._launcher.secret_problem(spec):
             return Obstacle("secret", problem)
+        if hold := next((instance.hold for instance in queued if instance.hold), None):
+            return Obstacle("held", f"it is held stopped for {hold.reason}")
         return None
 
     def _unhealthy(self, active: Sequence[Instance]) -> UnhealthyInstances | None:

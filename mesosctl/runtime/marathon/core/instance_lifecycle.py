@@ -176,7 +176,7 @@ class InstanceLifecycle:
 
     def suspend(self, instance: Instance) -> None:
         """Kill the instance's task but keep its reservation until `run_again`. Without one, remove the instance."""
-        if instance.reservation is None:
+        if instance.reservation is None and instance.hold is None:
             self.stop(instance)
             return
         condition = instance.condition if instance.task else Condition.RESERVED
@@ -244,7 +244,7 @@ class InstanceLifecycle:
         """The task has ended. The instance waits for its next task, the next incarnation, unless it is to be
         removed."""
         kept = instance.reservation if instance.reservation and instance.reservation.confirmed else None
-        stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and kept)
+        stays = instance.goal is Goal.RUNNING or (instance.goal is Goal.STOPPED and (kept or instance.hold))
         if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
             return
@@ -270,6 +270,8 @@ class InstanceLifecycle:
             crashes=self._crashes.of(instance),
         )
         self._instances.put(waiting, then)
+        if waiting.needs_site:
+            self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
             self._launcher.enqueue(instance.app)
 
@@ -325,6 +327,8 @@ class InstanceLifecycle:
         self._crashes.forget(instance)
         if instance.reservation and instance.reservation.confirmed:
             self._launcher.release(instance.reservation)
+        if instance.spare and instance.spare.reservation.confirmed:
+            self._launcher.release(instance.spare.reservation)
         self._instances.remove(instance, condition, then)
 
     def _forget(self, instance: Instance) -> None:

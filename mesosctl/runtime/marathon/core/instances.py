@@ -30,6 +30,9 @@ class Instances:
         self._launched: dict[str, float] = {}
         """Launch time of each task on the monotonic clock."""
         self._of_reservation: dict[str, str] = {}
+        self._of_spare: dict[str, str] = {}
+        self.needing_site: dict[str, Instance] = {}
+        """Instances that wait for volumes without a task, by id."""
         self.stranded: dict[str, Instance] = {}
         """Unreachable instances that have a reservation, by its id."""
         self._waiting: dict[str, dict[str, None]] = {}
@@ -84,7 +87,10 @@ class Instances:
 
     def reserves(self, reservation_id: str) -> bool:
         """Whether an instance needs this reservation."""
-        return reservation_id in self._of_reservation
+        return reservation_id in self._of_reservation or reservation_id in self._of_spare
+
+    def with_spare(self, reservation_id: str) -> Instance | None:
+        return self._all.get(self._of_spare.get(reservation_id, ""))
 
     def apps(self) -> list[str]:
         """Ids of the apps that have instances."""
@@ -117,7 +123,8 @@ class Instances:
         if app_id not in self._of_app:
             return Counter()
         if app_id not in self._placed:
-            self._placed[app_id] = Counter(filter(None, map(_occupied_agent, self._of_app[app_id].values())))
+            instances = self._of_app[app_id].values()
+            self._placed[app_id] = Counter(agent for instance in instances for agent in _occupied_agents(instance))
         return self._placed[app_id]
 
     def put(self, instance: Instance, then: Callable[[], None] = lambda: None, *, quiet: bool = False) -> None:
@@ -148,11 +155,15 @@ class Instances:
             self._of_reservation[instance.reservation.id] = instance.id
             if instance.condition is Condition.UNREACHABLE:
                 self.stranded[instance.reservation.id] = instance
+        if instance.spare:
+            self._of_spare[instance.spare.reservation.id] = instance.id
+        if instance.needs_site:
+            self.needing_site[instance.id] = instance
         self._of_task.update((task.id, instance.id) for task in instance.tasks)
         if instance.task:
             return
         self._of_next_task[instance.task_id] = instance.id
-        if instance.condition is Condition.SCHEDULED and instance.goal is Goal.RUNNING:
+        if instance.condition is Condition.SCHEDULED and instance.goal is Goal.RUNNING and not instance.hold:
             self._waiting.setdefault(instance.app_id, {})[instance.id] = None
 
     def remove(
@@ -182,6 +193,9 @@ class Instances:
             if old.reservation:
                 self._of_reservation.pop(old.reservation.id, None)
                 self.stranded.pop(old.reservation.id, None)
+            if old.spare:
+                self._of_spare.pop(old.spare.reservation.id, None)
+            self.needing_site.pop(old.id, None)
             if not old.task:
                 self._of_next_task.pop(old.task_id, None)
             for task in old.tasks:
@@ -191,16 +205,20 @@ class Instances:
             self._count_placement(old, -1)
 
     def _count_placement(self, instance: Instance, change: int) -> None:
-        placed, agent = self._placed.get(instance.app_id), _occupied_agent(instance)
-        if placed is not None and agent:
+        placed = self._placed.get(instance.app_id)
+        if placed is None:
+            return
+        for agent in _occupied_agents(instance):
             placed[agent] += change
             if not placed[agent]:
                 del placed[agent]
 
 
-def _occupied_agent(instance: Instance) -> TaskAgent | None:
-    """Inactive instances do not count for constraints."""
-    return None if instance.condition is Condition.UNREACHABLE_INACTIVE else instance.agent
+def _occupied_agents(instance: Instance) -> list[TaskAgent]:
+    """Inactive instances do not count for constraints. One that is moving counts at both ends."""
+    if instance.condition is Condition.UNREACHABLE_INACTIVE:
+        return []
+    return [agent for agent in (instance.agent, instance.spare.agent if instance.spare else None) if agent]
 
 
 def _drop(index: dict[str, dict[str, T]], instance: Instance) -> None:

@@ -6,6 +6,7 @@ turns as well, until nothing waits or fits, so that instances spread over the ag
 
 from __future__ import annotations
 
+import uuid
 from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -39,7 +40,10 @@ from mesosctl.runtime.marathon.core.structs import (
     InstanceTask,
     QueueItem,
     Reservation,
+    Site,
+    TaskAgent,
     UnusedOffer,
+    safe_id,
 )
 from mesosctl.runtime.marathon.core.task_info import task_info
 from mesosctl.runtime.marathon.jobs.runner import JobRunner
@@ -51,6 +55,8 @@ from mesosctl.runtime.protocol.tasks import TaskGroupInfo
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
 _EXECUTOR_EXIT_SECONDS = 10.0
+_CONFIRM_SECONDS = 10.0
+"""A reservation without a task that has not been offered after this time is taken for lost, and made again."""
 _USED_REFUSE_SECONDS = 0.0
 """The filter for the rest of an accepted offer: the next instance may fit."""
 _AT_ONCE, _AT_ONCE_PER_OFFER = 100, 5
@@ -73,6 +79,8 @@ class _OfferUse:
     turns: deque[str]
     """Apps that may still launch an instance on it."""
     operations: list[Offer.Operation]
+    site_turns: deque[str]
+    """Instances that may still reserve volumes on it without a task."""
     launched: list[Instance] = field(default_factory=list)
     launch_bytes: int = 0
     suits_jobs: bool = True
@@ -121,6 +129,8 @@ class Launcher:
         self._framework_id = ""
         self._unneeded: dict[str, Reservation] = {}
         """Reservations to release when they are offered, by id."""
+        self._unconfirmed: set[str] = set()
+        """Ids of the spare reservations that were made less than `_CONFIRM_SECONDS` ago."""
 
     # The queue.
 
@@ -133,8 +143,16 @@ class Launcher:
         self._unneeded[reservation.id] = reservation
         self._want_offers()
 
+    def abandon(self, reservation: Reservation) -> None:
+        """Stop asking for offers to release a reservation whose agent may never make one."""
+        self._unneeded.pop(reservation.id, None)
+
     def look_for_reservation(self) -> None:
-        """An instance is stranded: its host may return as a new agent, which only an offer would show."""
+        """Only an offer shows that a stranded instance's host is back as a new agent, or frees an abandoned site."""
+        self._want_offers()
+
+    def look_for_site(self) -> None:
+        """An instance waits for volumes without a task."""
         self._want_offers()
 
     def look_for_unknown_reservation(self) -> None:
@@ -157,7 +175,7 @@ class Launcher:
         self._revives.reset()
         for app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
-        if self._unneeded or self._instances.stranded:
+        if self._unneeded or self._instances.stranded or self._instances.needing_site:
             self._want_offers()
         self.jobs.connected()
 
@@ -258,7 +276,7 @@ class Launcher:
         while goes_on:
             goes_on = False
             for use in uses:
-                if left and (self._launch_one(use) or self._launch_job(use)):
+                if left and (self._reserve_one(use) or self._launch_one(use) or self._launch_job(use)):
                     left -= 1
                     goes_on = True
                 yield
@@ -270,7 +288,8 @@ class Launcher:
         self._decline(unused)
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
-        wants_offers = waiting or self._unneeded or self._instances.stranded or self.jobs.wants_offers
+        seeks_reservations = self._unneeded or self._instances.stranded or self._instances.needing_site
+        wants_offers = waiting or seeks_reservations or self.jobs.wants_offers
         if not wants_offers and not self._suppressed:
             self._suppressed = True
             self._revives.cancel()
@@ -298,10 +317,66 @@ class Launcher:
 
     def _begin(self, offer: Offer) -> _OfferUse:
         self._first += 1
+        remaining = RemainingOffer.of(offer, self._framework_id)
+        self._confirm_spares(remaining)
         turns = deque(self._instances.waiting())
         turns.rotate(-self._first % len(turns) if turns else 0)
-        remaining = RemainingOffer.of(offer, self._framework_id)
-        return _OfferUse(remaining, turns, list(self._release_unneeded(remaining)))
+        return _OfferUse(
+            remaining=remaining,
+            turns=turns,
+            operations=list(self._release_unneeded(remaining)),
+            site_turns=deque(self._instances.needing_site),
+        )
+
+    def _confirm_spares(self, remaining: RemainingOffer) -> None:
+        """An offer proves that a spare site exists. It becomes the site of an instance that has none."""
+        for reservation_id, resources in remaining.reserved.items():
+            instance = self._instances.with_spare(reservation_id)
+            if instance is None or instance.spare is None or not instance.needs_site:
+                continue
+            if find_volumes(resources, instance.spare.reservation) is None:
+                continue
+            reservation = _replace(instance.spare.reservation, confirmed=True)
+            if instance.move:
+                confirmed = _replace(instance, spare=Site(remaining.agent, reservation))
+            else:
+                confirmed = _replace(instance, agent=remaining.agent, reservation=reservation, spare=None)
+            self._instances.put(confirmed, quiet=True)
+
+    def _reserve_one(self, use: _OfferUse) -> bool:
+        """Reserve volumes for one instance without launching it. Returns whether there was one that fits."""
+        while use.site_turns and not use.is_full:
+            instance = self._instances.needing_site.get(use.site_turns.popleft())
+            if instance is None or (instance.spare and instance.spare.reservation.id in self._unconfirmed):
+                continue
+            with self.faults.contained(instance.app_id, "reserve its volumes"):
+                if self._reserve_spare(use, instance):
+                    return True
+        return False
+
+    def _reserve_spare(self, use: _OfferUse, instance: Instance) -> bool:
+        app, remaining = self._definition(instance), use.remaining
+        if not _may_go_to(instance, remaining.agent):
+            return False
+        own = Counter(site.agent for site in (instance.site, instance.spare) if site)
+        match = self._matcher.match(app, remaining, self._instances.agents(app.id) - own, self._clock.now())
+        if not isinstance(match, Match):
+            return False
+        reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
+        reservation, match, operations = self._reserve(reservation_id, app, match)
+        reserving = _replace(instance, spare=Site(match.agent, reservation))
+        self._instances.note(reserving)
+        self._unconfirmed.add(reservation_id)
+        self._clock.after(_CONFIRM_SECONDS, lambda: self._stop_awaiting(reservation_id))
+        use.launched.append(reserving)
+        use.remaining = remaining._replace(pool=match.left)
+        use.operations += operations
+        return True
+
+    def _stop_awaiting(self, reservation_id: str) -> None:
+        self._unconfirmed.discard(reservation_id)
+        if self._instances.needing_site:
+            self._want_offers()
 
     def _launch_one(self, use: _OfferUse) -> bool:
         """Launch one instance on an offer. Returns whether there was one that fits."""
@@ -341,7 +416,8 @@ class Launcher:
         size = checked_launch_size(app, secrets)
         reserving: list[Offer.Operation] = []
         if app.resident and not instance.reservation:
-            instance, match, reserving = self._reserve(instance, app, match)
+            reservation, match, reserving = self._reserve(instance.task_id, app, match)
+            instance = _replace(instance, reservation=reservation)
         launch = self._operation(app, instance, match, secrets)
         use.launched.append(self._provision(instance, app, match))
         attempt.used(remaining.agent.id, now)
@@ -381,7 +457,9 @@ class Launcher:
     def _accept(self, use: _OfferUse) -> None:
         """Store the instances before the master launches them: a later leader would not know their tasks otherwise."""
         offers, operations = (use.remaining.offer,), use.operations
-        self._instances.put_all(use.launched, lambda: self._effects.accept(offers, operations, _USED_REFUSE_SECONDS))
+        # Requests have had their turns since, and what they changed must not be overwritten.
+        present = [instance for launched in use.launched if (instance := self._instances.get(launched.id))]
+        self._instances.put_all(present, lambda: self._effects.accept(offers, operations, _USED_REFUSE_SECONDS))
 
     def _release_unneeded(self, remaining: RemainingOffer) -> Iterator[Offer.Operation]:
         """Release reservations without an instance. One may be offered in parts, its volumes with the last of them."""
@@ -391,10 +469,10 @@ class Launcher:
                     del self._unneeded[id]
                 yield from release_operations(resources)
 
-    def _reserve(self, instance: Instance, app: RunSpec, match: Match) -> tuple[Instance, Match, list[Offer.Operation]]:
-        """Reserve everything that the instance takes."""
+    def _reserve(self, id: str, app: RunSpec, match: Match) -> tuple[Reservation, Match, list[Offer.Operation]]:
+        """Reserve everything that an instance takes."""
         principal = self._options.principal or ""
-        reservation = new_reservation(app, instance.task_id, self._random)
+        reservation = new_reservation(app, id, self._random)
 
         def reserved(resources: Iterable[Resource]) -> list[Resource]:
             return reserve(resources, reservation.id, self._framework_id, self._options.role, principal)
@@ -405,7 +483,7 @@ class Launcher:
             for disk, record in zip(reserved(match.volumes), reservation.volumes, strict=True)
         )
         match = match._replace(allocations=allocations, volumes=volumes)
-        return _replace(instance, reservation=reservation), match, reserve_operations(match.resources, volumes)
+        return reservation, match, reserve_operations(match.resources, volumes)
 
     def _operation(self, spec: RunSpec, instance: Instance, match: Match, secrets: SecretValues) -> Offer.Operation:
         """The launch of a task for an app; for a pod, of a task group with its own executor."""
@@ -435,6 +513,13 @@ class Launcher:
         )
         self._instances.note(provisioned)
         return provisioned
+
+
+def _may_go_to(instance: Instance, agent: TaskAgent) -> bool:
+    if instance.move is None:
+        return True
+    is_its_own = instance.agent is not None and instance.agent.host == agent.host
+    return not is_its_own and instance.move.host in ("", agent.host)
 
 
 def _task_records(spec: RunSpec, instance: Instance, match: Match, now: float) -> tuple[InstanceTask, ...]:

@@ -63,6 +63,7 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
+from mesosctl.runtime.marathon.core.residents import ResidentInstances
 from mesosctl.runtime.marathon.core.routes import RouteTable
 from mesosctl.runtime.marathon.core.secrets import SecretStore
 from mesosctl.runtime.marathon.core.serving import Serving
@@ -150,6 +151,9 @@ class Marathon:
             self.history,
             self._queue.run_soon,
         )
+        self.residents = ResidentInstances(
+            clock, self._instances, self._launcher, self._lifecycle, self._health.healthy, self.reconcile_soon
+        )
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
 
     def start(self, snapshot: Snapshot) -> None:
@@ -164,6 +168,7 @@ class Marathon:
         for instance in snapshot.instances:
             with self._launcher.faults.contained(instance.app_id, f"resume {instance.id}"):
                 self._lifecycle.resume(instance)
+                self.residents.resume(instance)
         for deployment in snapshot.deployments:
             self._deployments.begin(deployment.id)
         self._queue_all()
@@ -271,6 +276,13 @@ class Marathon:
             if (reason := self._launcher.set_aside_reason(spec))
         ]
         return [*items, *self.jobs.set_aside()]
+
+    def new_instance_id(self, app: RunSpec) -> str:
+        return f"{safe_id(app.id)}.instance-{self._uuid()}"
+
+    def reconcile_soon(self) -> None:
+        """Act on what has been changed through `residents`."""
+        self._queue.run_soon()
 
     def queue(self) -> list[QueueItem]:
         return self._launcher.items()
@@ -539,8 +551,7 @@ class Marathon:
         for instance in resumed:
             self._lifecycle.run_again(_replace(instance, created=created), app)
         for _ in range(count - len(resumed)):
-            instance_id = f"{safe_id(app.id)}.instance-{self._uuid()}"
-            self._instances.put(Instance(id=instance_id, app=app, since=now, created=created))
+            self._instances.put(Instance(id=self.new_instance_id(app), app=app, since=now, created=created))
             self._launcher.enqueue(app)
 
     def _definition(self, instance: Instance) -> RunSpec:

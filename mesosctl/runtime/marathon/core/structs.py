@@ -134,7 +134,31 @@ class Reservation(msgspec.Struct, frozen=True):
     """Stands in the labels of the resources."""
     volumes: tuple[VolumeRecord, ...]
     confirmed: bool = False
-    """Whether a task has run on it, so that the master must have made it."""
+    """Whether a task has run on it or it has been offered, so that the master must have made it."""
+
+
+class Site(msgspec.Struct, frozen=True):
+    """A reservation, and the agent that has it."""
+
+    agent: TaskAgent
+    reservation: Reservation
+
+
+class Hold(msgspec.Struct, frozen=True):
+    """Keeps an instance from having a task, whatever its goal, while a client reads or fills its volumes."""
+
+    reason: str
+    seconds: float | None = None
+    """How long it lasts unless it is renewed; None: until it is released."""
+
+
+class Relocation(msgspec.Struct, frozen=True):
+    """The move of an instance with volumes to another agent."""
+
+    host: str = ""
+    """The only agent that it may go to; "" for any."""
+    switched_at: int | None = None
+    """The instance's first incarnation on the copy; None while it uses the original."""
 
 
 class TaskPlace(msgspec.Struct, frozen=True):
@@ -192,6 +216,10 @@ class Instance(msgspec.Struct, frozen=True):
     reservation: Reservation | None = None
     crashes: CrashSeries | None = None
     """As of the end of its last task, for the next leader."""
+    hold: Hold | None = None
+    move: Relocation | None = None
+    spare: Site | None = None
+    """A reservation that no task may use: the destination of a move, and after the switch its origin."""
 
     @property
     def app_id(self) -> str:
@@ -206,6 +234,20 @@ class Instance(msgspec.Struct, frozen=True):
     def suspended(self) -> bool:
         """Whether it has no task and waits for none, but may get one again."""
         return self.goal is Goal.STOPPED and self.task is None
+
+    @property
+    def site(self) -> Site | None:
+        """The reservation that its tasks use, once that is confirmed."""
+        if self.agent and self.reservation and self.reservation.confirmed:
+            return Site(self.agent, self.reservation)
+        return None
+
+    @property
+    def needs_site(self) -> bool:
+        """Whether it waits for volumes without a task: to move there, or because it is held and has none."""
+        if self.goal is Goal.DECOMMISSIONED or (self.spare and self.spare.reservation.confirmed):
+            return False
+        return self.move is not None or (self.hold is not None and self.reservation is None and self.task is None)
 
     @property
     def task_id(self) -> str:

@@ -184,6 +184,9 @@ class Archive:
                 others=stored.others,
                 reservation=stored.reservation,
                 crashes=stored.crashes,
+                hold=stored.hold,
+                move=stored.move,
+                spare=stored.spare,
             )
             for id, stored in self._instances.items()
         ]
@@ -319,6 +322,9 @@ class Archive:
             reservation=instance.reservation,
             pod=isinstance(instance.app, Pod),
             crashes=instance.crashes,
+            hold=instance.hold,
+            move=instance.move,
+            spare=instance.spare,
         )
         before = self._instances.get(instance.id)
         key = _instance_key(stored)

@@ -30,8 +30,11 @@ from mesosctl.runtime.marathon.core.structs import (
     CrashSeries,
     Deployment,
     Goal,
+    Hold,
     InstanceTask,
+    Relocation,
     Reservation,
+    Site,
     Step,
     TaskAgent,
 )
@@ -100,6 +103,9 @@ class StoredInstance(msgspec.Struct, frozen=True, omit_defaults=True):
     reservation: Reservation | None = field(name="reservation", default=None)
     pod: bool = field(name="pod", default=False)
     crashes: CrashSeries | None = field(name="crashes", default=None)
+    hold: Hold | None = field(name="hold", default=None)
+    move: Relocation | None = field(name="move", default=None)
+    spare: Site | None = field(name="spare", default=None)
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -1,0 +1,208 @@
+"""A client of Marathon's `/v2/volumes`: holds instances with persistent volumes stopped, and moves them."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
+from typing import Any, TypeVar
+from urllib.parse import quote
+
+from mesosctl.clients.answers import decoded
+from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model.answers.residents import PATH, Resident, ResidentList
+from mesosctl.transport import TransportError
+
+Answer = TypeVar("Answer")
+
+LEASE_SECONDS = 60.0
+"""A hold ends this long after its client was killed."""
+ELECTION_SECONDS = 60.0
+"""How long a step is repeated while no Marathon leads."""
+UNCHECKED_SECONDS = 5.0
+"""How long a task without health checks must keep running to count as healthy."""
+POLL_SECONDS = 0.25
+_RENEWALS_PER_LEASE = 6
+
+
+class ResidentsUnsupported(MarathonError):
+    """Apache's Marathon and our releases before 0.4 cannot hold or move an instance."""
+
+
+class ResidentTimeout(MesosctlError):
+    """An instance has not reached a state in time."""
+
+
+class Residents:
+    """Instances are named by their ids. `timeout` is in seconds, for each wait. Methods raise MesosctlError."""
+
+    def __init__(self, marathon: MarathonClient, timeout: float = 600.0) -> None:
+        self._marathon = marathon
+        self._timeout = timeout
+
+    def list(self) -> Sequence[Resident]:
+        """Raises ResidentsUnsupported."""
+        try:
+            return decoded(self._marathon.request("GET", PATH), ResidentList, self._marathon.url).instances
+        except NotFound:
+            what = "this Marathon cannot stop or move a single instance with its volumes"
+            fix = "that needs the bundled runtime of this release: mesosctl upgrade"
+            raise ResidentsUnsupported(what, where=self._marathon.url, fix=fix) from None
+
+    def of_volume(self, persistence_id: str) -> Resident | None:
+        """The instance whose tasks use this volume."""
+        for resident in self.list():
+            if resident.site and any(volume.id == persistence_id for volume in resident.site.volumes):
+                return resident
+        return None
+
+    # Holds.
+
+    def add(self, app: str, reason: str, seconds: float | None = LEASE_SECONDS) -> Resident:
+        """A new instance that is suspended and held. It gets volumes, which the app uses when it is next scaled up."""
+        document = self._marathon.request("POST", PATH, {"app": app, "reason": reason, "seconds": seconds})
+        return decoded(document, Resident, self._marathon.url)
+
+    def hold(self, instance: str, reason: str, seconds: float | None = None) -> None:
+        """Stop the instance until `release`, or for so many seconds. If it has no volumes, it gets them."""
+        self._step(instance, "hold", {"reason": reason, "seconds": seconds})
+
+    def release(self, instance: str, reason: str = "") -> None:
+        """Let the instance run again, unless it is suspended. With a `reason`, a hold for another one stays."""
+        with suppress(NotFound):
+            self._step(instance, "release", {"reason": reason})
+
+    @contextmanager
+    def held(self, instance: str, reason: str) -> Iterator[Resident]:
+        """Keep the instance stopped during the block. Raises at its end if a task has started in spite of that."""
+        with self.leased(instance, reason) as resident:
+            yield resident
+            self._step(instance, "hold", _renewal(resident, reason))
+
+    @contextmanager
+    def leased(self, instance: str, reason: str) -> Iterator[Resident]:
+        """The same for a block that ends with `switch`, which makes that check itself."""
+        try:
+            resident = self.wait(instance, _is_stopped, "stopped", lambda: self.hold(instance, reason, LEASE_SECONDS))
+            with self._renewing(resident, reason):
+                yield resident
+        except BaseException:
+            with suppress(MesosctlError):  # the lease will end it
+                self._marathon.request("POST", _step_path(instance, "release"), {"reason": reason})
+            raise
+        self.release(instance, reason)
+
+    @contextmanager
+    def _renewing(self, resident: Resident, reason: str) -> Iterator[None]:
+        """The thread has its own connections, because the block may talk to Marathon too."""
+        ended, marathon = threading.Event(), self._marathon.duplicate()
+
+        def renew() -> None:
+            while not ended.wait(LEASE_SECONDS / _RENEWALS_PER_LEASE):
+                with suppress(MesosctlError):
+                    marathon.request("POST", _step_path(resident.id, "hold"), _renewal(resident, reason))
+
+        thread = threading.Thread(target=renew, daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            ended.set()
+            thread.join()
+            marathon.close()
+
+    # Moves.
+
+    def move(self, instance: str, host: str = "") -> None:
+        """Ask for spare volumes on the agent with this hostname, or on any other than the present one."""
+        self._step(instance, "move", {"host": host})
+
+    def switch(self, stopped: Resident) -> None:
+        """Start on the spare volumes. `stopped` is the instance as it was when they were filled."""
+        assert stopped.spare
+        self._step(stopped.id, "switch", {"incarnation": stopped.incarnation, "agentId": stopped.spare.agent_id})
+
+    def finish(self, instance: str) -> None:
+        """Release the volumes that the instance has left."""
+        self._step(instance, "finish", {})
+
+    def cancel(self, instance: str) -> None:
+        """Stay on the old volumes. Marathon refuses once a task has started on the copy."""
+        self._step(instance, "cancel", {})
+
+    def give_up(self, instance: str, host: str) -> None:
+        """Stop counting on the volumes on the agent with this hostname. Without others, the app gets empty ones."""
+        with suppress(NotFound):
+            self._step(instance, "give-up", {"host": host})
+
+    # Waiting.
+
+    def wait_stopped(self, instance: str) -> Resident:
+        """Wait until a held instance has volumes and no task."""
+        return self.wait(instance, _is_stopped, "stopped")
+
+    def wait_ready(self, instance: str) -> Resident:
+        """Wait until the instance is healthy, or suspended."""
+        ready_since: dict[int, float] = {}
+
+        def is_proven(resident: Resident) -> bool:
+            if not resident.ready:
+                return resident.suspended and resident.stopped
+            since = ready_since.setdefault(resident.incarnation, time.monotonic())
+            return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
+
+        return self.wait(instance, is_proven, "healthy")
+
+    def wait(
+        self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
+    ) -> Resident:
+        """The instance as soon as something `holds` for it, which `state` names. Raises ResidentTimeout."""
+        deadline = time.monotonic() + self._timeout
+        while True:
+            renew()
+            resident = self._get(instance)
+            if holds(resident):
+                return resident
+            if time.monotonic() > deadline:
+                what = f"an instance of {resident.app} is not {state} after {self._timeout:g} s"
+                raise ResidentTimeout(what, fix=f"`mesosctl app show {resident.app}` says why")
+            time.sleep(POLL_SECONDS)
+
+    def _get(self, instance: str) -> Resident:
+        resident = next((resident for resident in _despite_elections(self.list) if resident.id == instance), None)
+        if resident is None:
+            raise NotFound(f"the instance {instance} was removed meanwhile", fix="run this again")
+        return resident
+
+    def _step(self, instance: str, name: str, call: dict[str, Any]) -> None:
+        try:
+            _despite_elections(lambda: self._marathon.request("POST", _step_path(instance, name), call))
+        except Exists as conflict:
+            raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
+
+
+def _despite_elections(request: Callable[[], Answer]) -> Answer:
+    """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
+    deadline = time.monotonic() + ELECTION_SECONDS
+    while True:
+        try:
+            return request()
+        except (TransportError, Unavailable):
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(POLL_SECONDS)
+
+
+def _is_stopped(resident: Resident) -> bool:
+    return resident.stopped and resident.site is not None
+
+
+def _renewal(resident: Resident, reason: str) -> dict[str, Any]:
+    return {"reason": reason, "seconds": LEASE_SECONDS, "incarnation": resident.incarnation}
+
+
+def _step_path(instance: str, name: str) -> str:
+    return f"{PATH}/{quote(instance)}/{name}"

@@ -1,0 +1,61 @@
+"""The instances that have persistent volumes, as in `/v2/volumes` (docs/hosts.md)."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+PATH = "/v2/volumes"
+
+
+class MoveStage(StrEnum):
+    PLACING = "placing"
+    """Marathon looks for an agent that has room."""
+    RESERVED = "reserved"
+    """The spare site has volumes that wait for the data. The instance still uses its old ones."""
+    SWITCHED = "switched"
+    """The instance uses the copy. Its old volumes are kept as the spare site."""
+
+
+class SiteVolume(msgspec.Struct, frozen=True):
+    path: str
+    """The path in the container; for a pod, the volume's name."""
+    id: str
+    """The persistence id."""
+
+
+class VolumeSite(msgspec.Struct, frozen=True, rename="camel"):
+    """The volumes of an instance on one agent."""
+
+    host: str
+    """The agent's hostname."""
+    agent_id: str
+    volumes: tuple[SiteVolume, ...]
+
+
+class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    """An instance of an app or a pod with persistent volumes."""
+
+    id: str
+    app: str
+    incarnation: int
+    """The number of its task, or of its next one. While it is stopped and this stays the same, nothing has written."""
+    stopped: bool
+    """Whether it has no task."""
+    suspended: bool = False
+    """Whether its app was scaled down without it."""
+    ready: bool = False
+    """Whether it runs, and passes its health checks if it has any."""
+    has_health_checks: bool = False
+    held_for: str = ""
+    """Why it is held stopped; "" if it is not."""
+    site: VolumeSite | None = None
+    """The volumes that its tasks use; None until they exist."""
+    move: MoveStage | None = None
+    spare: VolumeSite | None = None
+    """The other end of its move."""
+
+
+class ResidentList(msgspec.Struct, frozen=True):
+    instances: tuple[Resident, ...]

@@ -1,0 +1,146 @@
+"""`/v2/volumes`: the instances that have persistent volumes, and the steps that hold and move them."""
+
+from __future__ import annotations
+
+from typing import Annotated, TypeVar
+
+import msgspec
+from aiohttp import web
+
+from mesosctl.marathon_model import absolute
+from mesosctl.marathon_model.answers.residents import PATH, ResidentList
+from mesosctl.runtime.marathon.api.context import Context, answer, body
+from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
+from mesosctl.runtime.marathon.core.structs import Hold, Instance
+
+Call = TypeVar("Call")
+_Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]
+_OptionalName = Annotated[str, msgspec.Meta(max_length=255)]
+_Seconds = Annotated[float, msgspec.Meta(ge=1, le=86400)]
+
+
+class _Call(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True, rename="camel"):
+    pass
+
+
+class _AddCall(_Call, frozen=True):
+    app: str
+    reason: _Name
+    seconds: _Seconds | None = None
+
+
+class _HoldCall(_Call, frozen=True):
+    reason: _Name
+    seconds: _Seconds | None = None
+    incarnation: int | None = None
+
+
+class _ReleaseCall(_Call, frozen=True):
+    reason: _OptionalName = ""
+
+
+class _MoveCall(_Call, frozen=True):
+    host: _OptionalName = ""
+
+
+class _SwitchCall(_Call, frozen=True):
+    incarnation: int
+    agent_id: _Name
+
+
+class _GiveUpCall(_Call, frozen=True):
+    host: _Name
+
+
+class ResidentRoutes:
+    """Each step answers with the instance once the change is stored, or with 204 if that has ended it."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+
+    def routes(self) -> list[web.RouteDef]:
+        return [
+            web.get(PATH, self.list),
+            web.post(PATH, self.add),
+            web.post(PATH + "/{instance}/hold", self.hold),
+            web.post(PATH + "/{instance}/release", self.release),
+            web.post(PATH + "/{instance}/move", self.move),
+            web.post(PATH + "/{instance}/switch", self.switch),
+            web.post(PATH + "/{instance}/finish", self.finish),
+            web.post(PATH + "/{instance}/cancel", self.cancel),
+            web.post(PATH + "/{instance}/give-up", self.give_up),
+        ]
+
+    async def list(self, request: web.Request) -> web.Response:
+        residents = self._context.marathon.residents
+        views = ResidentList(tuple(map(residents.view, residents.all())))
+        await self._context.writer.flush()  # clients delete data on the strength of this, so the next leader must agree
+        return answer(request, views)
+
+    async def add(self, request: web.Request) -> web.Response:
+        call, marathon = await _call(request, _AddCall), self._context.marathon
+        app = marathon.specs.get(absolute(call.app))
+        if app is None:
+            raise unknown_app(call.app)
+        if not app.resident:
+            raise ApiError(409, f"App '{app.id}' has no persistent volumes")
+        instance_id = marathon.new_instance_id(app)
+        marathon.residents.add(instance_id, app, Hold(call.reason, call.seconds))
+        return await self._stored(request, instance_id)
+
+    async def hold(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _HoldCall), self._instance(request)
+        self._context.marathon.residents.hold(instance, Hold(call.reason, call.seconds), call.incarnation)
+        return await self._stored(request, instance.id)
+
+    async def release(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _ReleaseCall), self._instance(request)
+        self._context.marathon.residents.release(instance, call.reason)
+        return await self._stored(request, instance.id)
+
+    async def move(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _MoveCall), self._instance(request)
+        self._context.marathon.residents.move(instance, call.host)
+        return await self._stored(request, instance.id)
+
+    async def switch(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _SwitchCall), self._instance(request)
+        self._context.marathon.residents.switch(instance, call.incarnation, call.agent_id)
+        return await self._stored(request, instance.id)
+
+    async def finish(self, request: web.Request) -> web.Response:
+        instance = self._instance(request)
+        self._context.marathon.residents.finish(instance)
+        return await self._stored(request, instance.id)
+
+    async def cancel(self, request: web.Request) -> web.Response:
+        instance = self._instance(request)
+        self._context.marathon.residents.cancel(instance)
+        return await self._stored(request, instance.id)
+
+    async def give_up(self, request: web.Request) -> web.Response:
+        call, instance = await _call(request, _GiveUpCall), self._instance(request)
+        self._context.marathon.residents.give_up(instance, call.host)
+        return await self._stored(request, instance.id)
+
+    def _instance(self, request: web.Request) -> Instance:
+        instance_id = request.match_info["instance"]
+        instance = self._context.marathon.residents.get(instance_id)
+        if instance is None:
+            raise ApiError(404, f"No instance '{instance_id}' has persistent volumes")
+        return instance
+
+    async def _stored(self, request: web.Request, instance_id: str) -> web.Response:
+        marathon = self._context.marathon
+        marathon.reconcile_soon()
+        instance = marathon.residents.get(instance_id)
+        view = marathon.residents.view(instance) if instance else None
+        await self._context.writer.flush()
+        return answer(request, view) if view else web.Response(status=204)
+
+
+async def _call(request: web.Request, kind: type[Call]) -> Call:
+    try:
+        return msgspec.convert(await body(request), kind)
+    except msgspec.ValidationError as error:
+        raise ApiError(400, "Invalid JSON", details=str(error)) from None

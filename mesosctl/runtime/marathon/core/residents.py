@@ -1,0 +1,251 @@
+"""Holds instances with persistent volumes stopped, moves them to other agents, and gives their volumes up.
+
+Marathon never sees the data. A client copies them, and each of its steps changes one stored instance:
+
+    move      a spare site is reserved on another agent, while the task keeps running
+    hold      the task is killed, and no other starts
+    switch    site and spare change places, unless a task has run since the copy began; the hold ends
+    finish    the old site is released, once the instance is healthy or suspended
+
+An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. A step that
+is repeated changes nothing.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import msgspec
+
+from mesosctl.marathon_model import RunSpec
+from mesosctl.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
+from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Hold, Instance, Relocation, Site
+from mesosctl.runtime.protocol.errors import Refusal
+
+_replace = msgspec.structs.replace
+
+
+class ResidentConflict(Refusal):
+    """The instance is not in a state that allows this step."""
+
+    def __init__(self, instance: Instance, problem: str) -> None:
+        super().__init__(409, f"Instance '{instance.id}' {problem}")
+
+
+class ResidentInstances:
+    """`is_healthy` says whether a running instance passes its checks. Methods raise ResidentConflict."""
+
+    def __init__(
+        self,
+        clock: Clock,
+        instances: Instances,
+        launcher: Launcher,
+        lifecycle: InstanceLifecycle,
+        is_healthy: Callable[[Instance], bool | None],
+        reconcile_soon: Callable[[], None],
+    ) -> None:
+        self._clock = clock
+        self._instances = instances
+        self._launcher = launcher
+        self._lifecycle = lifecycle
+        self._is_healthy = is_healthy
+        self._reconcile_soon = reconcile_soon
+        self._leases: dict[str, Timer] = {}
+
+    def resume(self, instance: Instance) -> None:
+        """Continue with an instance from the store. Its lease begins anew, because the leaders' clocks may differ."""
+        if instance.hold:
+            self._renew(instance.id, instance.hold)
+            self._kill_if_held(instance.id)
+
+    def all(self) -> list[Instance]:
+        return [instance for instance in self._instances.all() if _is_resident(instance)]
+
+    def get(self, instance_id: str) -> Instance | None:
+        instance = self._instances.get(instance_id)
+        return instance if instance and _is_resident(instance) else None
+
+    def view(self, instance: Instance) -> Resident:
+        return Resident(
+            id=instance.id,
+            app=instance.app_id,
+            incarnation=instance.incarnation,
+            stopped=instance.task is None,
+            suspended=instance.goal is Goal.STOPPED,
+            ready=self._is_ready(instance),
+            has_health_checks=instance.app.checked,
+            held_for=instance.hold.reason if instance.hold else "",
+            site=_site_view(instance.site),
+            move=_stage(instance),
+            spare=_site_view(instance.spare),
+        )
+
+    # Holds.
+
+    def add(self, instance_id: str, app: RunSpec, hold: Hold) -> None:
+        """Give an app a suspended instance that is held, and so gets volumes without ever having run."""
+        now = self._clock.now()
+        instance = Instance(
+            id=instance_id, app=app, since=now, created=now, condition=Condition.RESERVED, goal=Goal.STOPPED
+        )
+        self.hold(instance, hold)
+
+    def hold(self, instance: Instance, hold: Hold, incarnation: int | None = None) -> None:
+        """Kill the task and start no other, or renew that. With `incarnation`, only if no task has started since."""
+        if instance.hold and instance.hold.reason != hold.reason:
+            raise ResidentConflict(instance, f"is already held for {instance.hold.reason}")
+        if instance.condition is Condition.UNREACHABLE:
+            raise ResidentConflict(instance, "is unreachable, so its task cannot be stopped")
+        if incarnation is not None:
+            _require_unused_since(instance, incarnation)
+        self._renew(instance.id, hold)
+        if instance.hold != hold:
+            # The kill waits for the store, as the launch did that it must not overtake.
+            self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
+        if instance.site is None:
+            self._launcher.look_for_site()
+
+    def release(self, instance: Instance, reason: str = "") -> None:
+        """Let the instance do what its app's scale says. With a `reason`, a hold for another one stays."""
+        if instance.hold is None or reason not in ("", instance.hold.reason):
+            return
+        if instance.move is None:
+            instance = self._without_spare(instance)
+        if instance.suspended and instance.reservation is None:
+            self._lifecycle.stop(instance)
+        else:
+            self._put_released(instance)
+
+    def _put_released(self, instance: Instance) -> None:
+        if lease := self._leases.pop(instance.id, None):
+            lease.cancel()
+        self._instances.put(_replace(instance, hold=None), quiet=True)
+        if instance.goal is Goal.RUNNING:
+            self._launcher.enqueue(instance.app)
+
+    def _renew(self, instance_id: str, hold: Hold) -> None:
+        if lease := self._leases.pop(instance_id, None):
+            lease.cancel()
+        if hold.seconds is not None:
+            self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire(instance_id))
+
+    def _expire(self, instance_id: str) -> None:
+        del self._leases[instance_id]
+        if instance := self._instances.get(instance_id):
+            self.release(instance)
+            self._reconcile_soon()
+
+    def _kill_if_held(self, instance_id: str) -> None:
+        instance = self._instances.get(instance_id)
+        if instance and instance.hold and instance.task:
+            self._lifecycle.kill(instance)
+
+    # Moves.
+
+    def move(self, instance: Instance, host: str = "") -> None:
+        """Reserve a spare site on another agent: on `host`, or on any that the app's constraints allow."""
+        if instance.site is None:
+            raise ResidentConflict(instance, "has no volumes yet")
+        if _stage(instance) in (None, MoveStage.PLACING):
+            self._instances.put(_replace(instance, move=Relocation(host=host)), quiet=True)
+            self._launcher.look_for_site()
+
+    def switch(self, instance: Instance, incarnation: int, agent_id: str) -> None:
+        """Use the copy on this agent from now on. `incarnation` is the one for which it was made."""
+        stage, site, spare = _stage(instance), instance.site, instance.spare
+        if stage is MoveStage.SWITCHED and site and site.agent.id == agent_id:
+            return
+        if stage is not MoveStage.RESERVED or spare is None or spare.agent.id != agent_id:
+            raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
+        _require_unused_since(instance, incarnation)
+        self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
+
+    def finish(self, instance: Instance) -> None:
+        """Release the site that the instance has left."""
+        if instance.move is None:
+            return
+        if _stage(instance) is not MoveStage.SWITCHED:
+            raise ResidentConflict(instance, "still uses its old volumes")
+        if not self._is_ready(instance) and not instance.suspended:
+            raise ResidentConflict(instance, "is not healthy on its new volumes")
+        self._abandon_spare(instance)
+
+    def cancel(self, instance: Instance) -> None:
+        """Stay on the old site, and release the copy."""
+        if instance.move is None:
+            return
+        if instance.move.switched_at is not None:
+            if not _can_return(instance):
+                raise ResidentConflict(instance, "has run on the copy, so its old volumes are out of date")
+            instance = _swapped(instance)
+        self._instances.put(_replace(self._without_spare(instance), move=None), quiet=True)
+        self._launcher.look_for_reservation()
+
+    def give_up(self, instance: Instance, host: str) -> None:
+        """Stop counting on the instance's volumes on this host. If it has no valid ones left, a new one replaces it."""
+        site, spare = instance.site, instance.spare
+        if spare and spare.agent.host == host:
+            self._abandon_spare(instance)
+        elif site and site.agent.host == host and _can_return(instance):
+            self._abandon_spare(_swapped(instance))
+        elif site and site.agent.host == host:
+            self._lifecycle.stop(instance)
+            self._launcher.abandon(site.reservation)
+
+    def _abandon_spare(self, instance: Instance) -> None:
+        """Its agent is leaving, so Marathon does not insist on being offered it."""
+        self._instances.put(_replace(instance, move=None, spare=None), quiet=True)
+        self._launcher.look_for_reservation()
+
+    def _without_spare(self, instance: Instance) -> Instance:
+        if instance.spare and instance.spare.reservation.confirmed:
+            self._launcher.release(instance.spare.reservation)
+        return _replace(instance, spare=None)
+
+    def _is_ready(self, instance: Instance) -> bool:
+        if instance.condition is not Condition.RUNNING or instance.goal is not Goal.RUNNING or instance.hold:
+            return False
+        return not instance.app.checked or bool(self._is_healthy(instance))
+
+
+def _is_resident(instance: Instance) -> bool:
+    return instance.app.resident and instance.goal is not Goal.DECOMMISSIONED
+
+
+def _stage(instance: Instance) -> MoveStage | None:
+    if instance.move is None:
+        return None
+    if instance.move.switched_at is not None:
+        return MoveStage.SWITCHED
+    return MoveStage.PLACING if instance.needs_site else MoveStage.RESERVED
+
+
+def _is_unused_since(instance: Instance, incarnation: int) -> bool:
+    return instance.task is None and instance.incarnation == incarnation
+
+
+def _require_unused_since(instance: Instance, incarnation: int) -> None:
+    if not _is_unused_since(instance, incarnation):
+        raise ResidentConflict(instance, "has been started again, so its data may have changed")
+
+
+def _can_return(instance: Instance) -> bool:
+    """Whether it has switched to a copy that no task has been launched on."""
+    switched_at = instance.move.switched_at if instance.move else None
+    return switched_at is not None and _is_unused_since(instance, switched_at)
+
+
+def _swapped(instance: Instance) -> Instance:
+    assert instance.spare
+    return _replace(instance, agent=instance.spare.agent, reservation=instance.spare.reservation, spare=instance.site)
+
+
+def _site_view(site: Site | None) -> VolumeSite | None:
+    if site is None or not site.reservation.confirmed:
+        return None
+    volumes = tuple(SiteVolume(volume.path, volume.id) for volume in site.reservation.volumes)
+    return VolumeSite(site.agent.host, site.agent.id, volumes)
