@@ -146,8 +146,9 @@ def evil() -> Iterator[str]:
 
 def test_a_page_of_another_site_changes_nothing(page: Page, evil: str, cluster: Cluster) -> None:
     before = cluster.facts()
-    page.goto(evil)
     for server, attack, path, body, _ in cluster.attempts():
+        # A form needs a new frame: Chromium may drop what is sent to one that is still loading the last answer.
+        page.goto(evil)
         url = f"http://{CLUSTER}:{cluster.ports[server]}{path}"
         with page.expect_response(url) as answer:
             page.evaluate(ATTACKS[attack], [url, body])
