@@ -29,14 +29,18 @@ IMAGES = {
 
 def load_images(hosts: Lab) -> None:
     """Build the images from Debian's packages, and give them to the hosts as a registry would."""
-    base = image.tags(package_source())[ImageKind.PLAIN]
     for name, folder in IMAGES.items():
-        tag = f"mesosctl-test-shop:{folder.name}"
-        build = hosts.docker.command("build", "--network=host", f"--build-arg=BASE={base}", "-t", tag, str(folder))
-        subprocess.run(build, env={**os.environ, "DOCKER_BUILDKIT": "0"}, check=True)
-        for host in lab.load(hosts, tag):
-            hosts.exec(host.name, ["docker", "tag", tag, name]).check_returncode()
+        load_image(hosts, name, folder)
     lab.load(hosts, "nginx")
+
+
+def load_image(hosts: Lab, name: str, folder: Path) -> None:
+    base = image.tags(package_source())[ImageKind.PLAIN]
+    tag = f"mesosctl-test-shop:{folder.name}"
+    build = hosts.docker.command("build", "--network=host", f"--build-arg=BASE={base}", "-t", tag, str(folder))
+    subprocess.run(build, env={**os.environ, "DOCKER_BUILDKIT": "0"}, check=True)
+    for host in lab.load(hosts, tag):
+        hosts.exec(host.name, ["docker", "tag", tag, name]).check_returncode()
 
 
 @dataclass(frozen=True)
