@@ -17,9 +17,7 @@ container:
     # Other tasks connect to shopdb.marathon.l4lb.thisdcos.directory:5432.
     - {containerPort: 5432, labels: {VIP_0: "/shop/db:5432"}}
   volumes:
-    # The first entry reserves the volume on an agent, and the second mounts it where PostgreSQL keeps its data.
-    - {containerPath: data, mode: RW, persistent: {size: 1024}}
-    - {containerPath: /var/lib/postgresql/data, hostPath: data, mode: RW}
+    - {containerPath: /var/lib/postgresql/data, persistent: {size: 1024}}
 healthChecks:
   - protocol: COMMAND
     command: {value: pg_isready --host 127.0.0.1}

@@ -281,6 +281,8 @@ class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     hashedName: bool = False
     """Stored, but not shown: the id is too long for a DNS label, and the app never had the name that releases before
     0.4 made by cutting it off."""
+    neverRoot: bool = False
+    """A `deploy` login has given this Docker app a volume or a user, so agents must keep its tasks from being root."""
 
 
 class App(msgspec.Struct, frozen=True):
@@ -362,3 +364,7 @@ class App(msgspec.Struct, frozen=True):
     def resident(self) -> bool:
         """Whether its instances keep their agent and their volumes."""
         return self.residency is not None or any(volume.persistent for volume in self.volumes)
+
+    @property
+    def is_never_root(self) -> bool:
+        return self.versionInfo is not None and self.versionInfo.neverRoot

@@ -7,7 +7,6 @@ defaults.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Literal, get_args
@@ -47,6 +46,7 @@ from mesosctl.marathon_model.app import (
 from mesosctl.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.marathon_model.group import ROOT, absolute, parent
 from mesosctl.marathon_model.json_reader import read
+from mesosctl.marathon_model.volume_names import volume_name_for, with_volume_names_of
 
 OPERATORS: tuple[str, ...] = get_args(Operator)
 _EMPTY_IS_NONE = ("UNIQUE", "CLUSTER", "GROUP_BY")
@@ -177,7 +177,9 @@ def parse_app(
     if form.id is None:
         raise InvalidJson(Violation("/id", "error.path.missing"))
     id = absolute(form.id, base)
-    return _complete(_replacement(present[id]) if id in present else App(id), form, network_name)
+    if id not in present:
+        return _complete(App(id), form, network_name)
+    return with_volume_names_of(present[id], _complete(_replacement(present[id]), form, network_name))
 
 
 def update_app(old: App, raw: object, *, partial: bool = True, network_name: str | None = None) -> App:
@@ -189,7 +191,7 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
     if form.version is not None and any(getattr(form, name) is not None for name in _CHANGES):
         raise ValidationError(Violation("/", "The 'version' field may only be combined with the 'id' field."))
     start = old if partial else _replacement(old)
-    return _complete(start, form, network_name)
+    return with_volume_names_of(old, _complete(start, form, network_name))
 
 
 def _replacement(old: App) -> App:
@@ -321,7 +323,7 @@ def _volumes(form: ContainerForm) -> tuple[AppVolume, ...]:
     volumes, mounts = [], []
     for written in form.volumes:
         volume = msgspec.convert(written, AppVolume, from_attributes=True)
-        name = "-".join(re.findall(r"[\w.-]+", volume.containerPath))
+        name = volume_name_for(volume.containerPath)
         if form.docker and volume.persistent and volume.containerPath.startswith("/") and name:
             mounts.append(AppVolume(volume.containerPath, volume.mode, hostPath=name))
             volume = msgspec.structs.replace(volume, containerPath=name)

@@ -80,6 +80,8 @@ def _value(value: object) -> object:
             del made["portIndex"]
         elif isinstance(value, AppVersionInfo):
             del made["hashedName"]
+            if not value.neverRoot:
+                del made["neverRoot"]
         return made
     if isinstance(value, tuple):
         return [_value(item) for item in value]

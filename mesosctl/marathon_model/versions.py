@@ -13,7 +13,7 @@ from typing import TypeVar
 
 import msgspec
 
-from mesosctl.marathon_model.app import AppVersionInfo
+from mesosctl.marathon_model.app import App, AppVersionInfo
 from mesosctl.marathon_model.group import Group, RunSpec
 from mesosctl.marathon_model.names import is_shortened, keeps_cut_name
 from mesosctl.marathon_model.pod import Pod
@@ -111,4 +111,7 @@ def _versioned(
     else:
         return before
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
-    return _replace(spec, version=version, versionInfo=AppVersionInfo(version, configured, has_hashed_name))
+    defined = before if before is not None and same_config(before, spec) else spec
+    is_never_root = isinstance(defined, App) and defined.is_never_root
+    info = AppVersionInfo(version, configured, hashedName=has_hashed_name, neverRoot=is_never_root)
+    return _replace(spec, version=version, versionInfo=info)

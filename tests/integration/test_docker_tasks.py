@@ -16,6 +16,7 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.containerizer.base import agent_key
+from mesosctl.runtime.container_rights import never_root
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, KillPolicy, NetworkInfo
 from mesosctl.runtime.protocol.resources import Image, Resource, Value, Volume
@@ -150,6 +151,20 @@ def test_a_container_runs_as_the_user_that_its_task_names(master: FakeMaster, ag
     master.run("a", CommandInfo(value='echo > "$MESOS_SANDBOX/written"', user="nobody"), container=container())
     assert ended(master).state == "TASK_FINISHED"
     assert agent.sandbox("a").joinpath("written").owner() == "nobody"
+
+
+@pytest.mark.parametrize(
+    ("user", "parameters", "ids"),
+    [("41001:41002", (), "41001 41002"), ("nobody", never_root("41003:41004"), "41003 41004")],
+)
+def test_a_container_runs_under_ids_that_the_host_does_not_know(
+    master: FakeMaster, agent: AgentProcess, user: str, parameters: Any, ids: str
+) -> None:
+    docker = Docker(IMAGE, Docker.Network.BRIDGE, parameters=tuple(Parameter(*pair) for pair in parameters))
+    command = CommandInfo(value='echo $(id -u) $(id -g) > "$MESOS_SANDBOX/written"', user=user)
+    master.run("a", command, container=container(docker))
+    assert ended(master).state == "TASK_FINISHED"
+    assert agent.sandbox("a").joinpath("written").read_text().strip() == ids
 
 
 def test_a_port_of_the_bridge_is_reached(master: FakeMaster, agent: AgentProcess) -> None:

@@ -125,7 +125,8 @@ async def serving(
         posting = asyncio.create_task(context.callbacks.run([]))
         stack.callback(posting.cancel)
         effects = ApiEffects(writer, bus)
-        core = Marathon(Options(limits=loaded.limits), LoopClock(), effects)
+        role, principal = loaded.mesos_role or "*", loaded.mesos_authentication_principal
+        core = Marathon(Options(limits=loaded.limits, role=role, principal=principal), LoopClock(), effects)
         core.start(writer.archive.snapshot())
         core.connected()
         if leads:

@@ -3,8 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import io
-import tarfile
 from collections import Counter
 from pathlib import Path
 
@@ -17,7 +15,6 @@ from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.shares import Shares
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED
-from mesosctl.runtime.docker.image_accounts import _uids
 from mesosctl.runtime.http import redaction as of_mesos
 from mesosctl.runtime.marathon.api import redaction as of_marathon
 from mesosctl.runtime.protocol.basics import ExecutorID, Label, Parameter
@@ -59,16 +56,6 @@ def test_an_image_is_private_to_the_groups_that_pulled_it_with_their_own_login(t
     assert images.may_use("from a bundle", "/a/img")
     images.publish("private")
     assert images.may_use("private", "/a/img")
-
-
-def test_the_accounts_of_an_image_get_into_its_volume_but_not_those_of_tasks() -> None:
-    passwd = b"root:x:0:0::/:\npostgres:x:999:999::/:\nbroken\ngroup:x:65519:1::/:\nnobody:x:65534:1::/:\n"
-    archive, member = io.BytesIO(), tarfile.TarInfo("passwd")
-    member.size = len(passwd)
-    with tarfile.open(fileobj=archive, mode="w") as tar:
-        tar.addfile(member, io.BytesIO(passwd))
-    assert _uids(archive.getvalue()) == [999]
-    assert _uids(archive.getvalue()[:520]) == _uids(b"") == []
 
 
 @pytest.mark.parametrize(

@@ -230,10 +230,10 @@ def test_persistent_volumes_are_mounted(tmp_path: Path) -> None:
     scalar = Value.Scalar(1)
     volume = Resource(name="disk", type=Value.Type.SCALAR, scalar=scalar, reservations=(reservation,), disk=disk)
     with pytest.raises(ValueError, match="does not exist"):
-        bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS], None)
+        bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
     path = tmp_path / "volumes/roles/web/id1"
     path.mkdir(parents=True)
-    binds = bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS], None)
+    binds = bind_volumes(str(tmp_path), "/mnt/mesos/sandbox", [volume, *PORTS])
     assert binds == [f"{path}:/mnt/mesos/sandbox/data:ro"]
     place = replace(PLACE, binds=tuple(binds))
     assert create_request(place, container(Docker("i")), NOTHING)["HostConfig"]["Binds"][1:] == binds

@@ -40,11 +40,13 @@ from mesosctl.runtime.agent.shares import FETCHES, Shares, owner_of
 from mesosctl.runtime.agent.statistics import running
 from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
-from mesosctl.runtime.agent.volumes import close_volume, link_volumes, volume_paths
+from mesosctl.runtime.agent.volume_owner import give_volumes
+from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes, volume_paths
 from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.executor.processes import kill_all
+from mesosctl.runtime.executor.user import ids_of
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.protocol.basics import AgentID
@@ -271,10 +273,14 @@ class Containers:
             raise LaunchError(
                 f"None of the enabled containerizers ({self._flags.containerizers}) can run this task: {needed}"
             )
+        users = dict.fromkeys((executor.user, *map(executor.user_of, executor.tasks())))
         if prefix := self._flags.group_users:
-            users = {executor.user, *map(executor.user_of, executor.tasks())}
             await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
+        has_volumes = any(map(is_volume, executor.resources()))
+        if has_volumes and executor.user and not in_docker(executor.info.container):
+            ids = [ids_of(user) for user in users if user]
+            await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), ids)
         self._link_volumes(executor)
         for name in ("stdout", "stderr"):
             open_output(executor.directory, name, executor.user).close()

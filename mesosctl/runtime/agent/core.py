@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 import uuid
+from collections.abc import Callable
 from functools import partial
 
 import msgspec
@@ -39,7 +40,7 @@ from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.protocol import executor as api
 from mesosctl.runtime.protocol.basics import AgentID, ContainerID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
-from mesosctl.runtime.protocol.containers import KillPolicy
+from mesosctl.runtime.protocol.containers import ContainerInfo, KillPolicy
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.version import VERSION
@@ -70,6 +71,8 @@ class Settings(msgspec.Struct, frozen=True):
     shutdown_grace_period: float = 5.0
     max_completed_executors: int = 150
     switch_user: bool = True
+    is_host_user: Callable[[str], bool] = lambda user: True
+    """Whether the host has an account of this name, or creates it on demand."""
     acls: Acls | None = None
     """Who may run tasks as which users. None: everybody as anybody."""
 
@@ -247,7 +250,11 @@ class Agent:
     def _new_executor(self, framework: FrameworkRecord, info: ExecutorInfo, *, is_command: bool) -> ExecutorRecord:
         assert self.info.id is not None
         container_id = str(uuid.uuid4())
-        user = (info.command.user if info.command else None) or framework.info.user
+        named = info.command.user if info.command else None
+        is_docker = info.container is not None and info.container.type is ContainerInfo.Type.DOCKER
+        if named and is_docker and not self._settings.is_host_user(named):
+            named = None  # it exists only in the container
+        user = named or framework.info.user
         return ExecutorRecord(
             info=info,
             container_id=container_id,

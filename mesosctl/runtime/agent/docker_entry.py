@@ -41,7 +41,13 @@ def _is_own(mount: Volume) -> bool:
 
 def _has_unprivileged_user(executor: ExecutorRecord, container: ContainerInfo, from_parameters: list[str]) -> bool:
     if from_parameters:
-        return all(user.isdecimal() and int(user) for user in from_parameters)  # a name is the image's to define
+        return all(map(_is_other_than_root, from_parameters))
     if container.type is ContainerInfo.Type.MESOS:
         return not is_root(executor.user)
-    return not is_root(executor.info.command.user if executor.info.command else None)
+    user = executor.info.command.user if executor.info.command else None
+    return not is_root(user) or _is_other_than_root((user or "").partition(":")[0])
+
+
+def _is_other_than_root(user: str) -> bool:
+    """Only a number can tell: a name is the image's to define."""
+    return user.isdecimal() and int(user) != 0

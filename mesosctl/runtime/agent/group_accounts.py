@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import logging
-import pwd
 import re
 import shutil
 import subprocess
@@ -17,6 +16,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from mesosctl.runtime.agent.volumes import close_volume
+from mesosctl.runtime.executor.user import has_account, ids_of
 
 log = logging.getLogger(__name__)
 
@@ -28,40 +28,35 @@ _SECONDS = 120.0
 _one_at_a_time = threading.Lock()
 
 
+def is_host_user(shared: str | None, user: str) -> bool:
+    """Check whether the host has this account, or gets it with its first task."""
+    return has_account(user) or bool(shared and _is_group_account(shared, user))
+
+
+def _is_group_account(shared: str, user: str) -> bool:
+    return re.fullmatch(rf"{re.escape(shared)}-[a-z0-9_-]+", user) is not None
+
+
 async def prepare_accounts(shared: str, users: Collection[str | None], volumes: Sequence[Path]) -> None:
-    """Create the missing users of a container whose names begin with `SHARED-`, and give them its volumes.
+    """Create the missing users of a container whose names begin with `SHARED-`, and close its volumes to others.
 
     Raises OSError.
     """
-    accounts = sorted(user for user in users if user and re.fullmatch(rf"{re.escape(shared)}-[a-z0-9_-]+", user))
+    accounts = sorted(user for user in users if user and _is_group_account(shared, user))
     for user in accounts:
-        if not _exists(user):
+        if not has_account(user):
             await asyncio.to_thread(_create, user)
     if accounts and shared not in users:
         for volume in filter(Path.is_dir, volumes):
-            await asyncio.to_thread(_take_over, volume, shared, accounts[0])
+            _close_if_unclaimed(volume, shared)
 
 
-def _take_over(volume: Path, shared: str, user: str) -> None:
-    """Close a new volume to other groups. One from before groups had accounts changes its owner, with its files."""
-    status = volume.stat()
-    was_shared = _exists(shared) and status.st_uid == pwd.getpwnam(shared).pw_uid != 0
-    if was_shared or (status.st_uid == 0 and not any(volume.iterdir())):
+def _close_if_unclaimed(volume: Path, shared: str) -> None:
+    """Close a volume to other groups if it is new, or from before groups had accounts."""
+    owner = volume.stat().st_uid
+    was_shared = has_account(shared) and owner == ids_of(shared).uid != 0
+    if was_shared or (owner == 0 and not any(volume.iterdir())):
         close_volume(volume)
-    if was_shared:
-        # It follows no links, and changes the directory itself last, so an interrupted run is repeated.
-        command = ["chown", "-R", "-P", "-h", f"--from={status.st_uid}", "--", f"{user}:", str(volume)]
-        ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        if ended.returncode:
-            raise OSError(f"Cannot give the volume {volume} to '{user}': {ended.stderr.strip()[:500]}")
-
-
-def _exists(user: str) -> bool:
-    try:
-        pwd.getpwnam(user)
-    except KeyError:
-        return False
-    return True
 
 
 def _create(user: str) -> None:
@@ -72,12 +67,12 @@ def _create(user: str) -> None:
         *(f"--comment={COMMENT}", "--", user),
     ]
     with _one_at_a_time:
-        if _exists(user):
+        if has_account(user):
             return
         try:
             ended = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=_SECONDS)
         except subprocess.TimeoutExpired:
             raise OSError(f"Cannot create the account '{user}': useradd timed out") from None
-    if ended.returncode and not _exists(user):
+    if ended.returncode and not has_account(user):
         raise OSError(f"Cannot create the account '{user}': {ended.stderr.strip()}")
     log.info("Created the account %s", user)

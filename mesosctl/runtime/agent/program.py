@@ -22,6 +22,7 @@ from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.endpoints import routes
 from mesosctl.runtime.agent.environment import write_tls
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams
+from mesosctl.runtime.agent.group_accounts import is_host_user
 from mesosctl.runtime.agent.journal import Journal, WriteAheadEffects
 from mesosctl.runtime.agent.log_rotation import equal_limits, keep_bounded, limits
 from mesosctl.runtime.agent.master_link import AgentRefusedError, MasterLink
@@ -86,6 +87,7 @@ async def run(flags: AgentFlags) -> None:
         shutdown_grace_period=flags.executor_shutdown_grace_period,
         max_completed_executors=flags.max_completed_executors_per_framework,
         switch_user=flags.switch_user,
+        is_host_user=partial(is_host_user, flags.group_users),
         acls=flags.acls,
     )
     for warning in secure.warnings if secure else ():

@@ -326,16 +326,16 @@ def has_data(directory: Path) -> bool:
 
 
 def _content(directory: Path) -> list[Path]:
-    return [child for child in directory.iterdir() if not _is_trash(child)]
+    return [child for child in directory.iterdir() if not is_trash(child)]
 
 
-def _is_trash(path: Path) -> bool:
+def is_trash(path: Path) -> bool:
     return path.name.startswith(_INSIDE) and len(path.name) == len(_INSIDE) + 8 and path.lstat().st_uid == os.geteuid()
 
 
 def _own(path: Path) -> Path:
     """Return the trash of a MOUNT disk. The user of the last task owns the disk's root, and could have replaced it."""
-    if path.is_symlink() or not _is_trash(path):
+    if path.is_symlink() or not is_trash(path):
         raise NotADirectoryError(f"{path} is not the directory that this agent created")
     return path
 

@@ -8,13 +8,12 @@ link.
 from __future__ import annotations
 
 import os
-import pwd
-import shutil
 import stat
 from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from mesosctl.runtime.agent.sandbox import link_within
+from mesosctl.runtime.executor.user import ROOT, Ids, ids_of
 from mesosctl.runtime.posix_acl import admit
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
@@ -80,8 +79,8 @@ def volume_paths(work_dir: str, resources: Iterable[Resource]) -> list[Path]:
 def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> None:
     """Link the volumes among the resources into a sandbox.
 
-    A volume belongs to its first user; later ones get access too. Raises OSError, LookupError, and ValueError if the
-    container path is not within the sandbox.
+    The user gets access beside the owner. Raises OSError, LookupError, and ValueError if the container path is not
+    within the sandbox.
     """
     for resource in resources:
         if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
@@ -89,21 +88,23 @@ def link_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], use
         name = resource.disk.volume.container_path
         if os.path.isabs(name) or ".." in Path(name).parts or not Path(name).parts:
             raise ValueError(f"The path '{name}' of a persistent volume must be within the sandbox")
-        source = _hand_over(volume_path(work_dir, resource), user)
+        source = existing_path(work_dir, resource)
+        if user is not None:
+            share_volume(source, ids_of(user))
         link_within(sandbox, Path(sandbox, name), source)
 
 
-def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource], user: str | None) -> list[str]:
+def bind_volumes(work_dir: str, sandbox: str, resources: Iterable[Resource]) -> list[str]:
     """Return the volumes as mounts for a container engine: `source:target:mode`. Relative targets are in `sandbox`.
 
-    Raises OSError, LookupError, and ValueError if a volume does not exist.
+    Raises ValueError if a volume does not exist.
     """
     binds = []
     for resource in resources:
         if resource.disk is None or resource.disk.volume is None or not is_volume(resource):
             continue
         volume = resource.disk.volume
-        source = _hand_over(volume_path(work_dir, resource), user)
+        source = existing_path(work_dir, resource)
         mode = "ro" if volume.mode is Volume.Mode.RO else "rw"
         binds.append(f"{source}:{os.path.join(sandbox, volume.container_path)}:{mode}")
     return binds
@@ -114,15 +115,18 @@ def close_volume(volume: Path) -> None:
     volume.chmod(stat.S_IMODE(volume.stat().st_mode) & ~stat.S_IRWXO)
 
 
-def _hand_over(volume: Path, user: str | None) -> Path:
-    """Make the first user the owner of a volume, and give access to others."""
+def share_volume(volume: Path, user: Ids) -> None:
+    """Let a user work in a volume beside its owner. The first user of a new volume owns it. Raises OSError."""
+    owner = volume.stat().st_uid
+    if owner == os.geteuid():
+        os.chown(volume, *user)
+    elif user.uid not in (owner, ROOT.uid):
+        admit(volume, user.uid)
+
+
+def existing_path(work_dir: str, resource: Resource) -> Path:
+    """Return the directory of a persistent volume. Raises ValueError if it is missing."""
+    volume = volume_path(work_dir, resource)
     if not volume.is_dir():
         raise ValueError(f"The persistent volume {volume} does not exist")
-    if user is None:
-        return volume
-    found, owner = pwd.getpwnam(user), volume.stat().st_uid
-    if owner == os.geteuid():
-        shutil.chown(volume, found.pw_uid, found.pw_gid)
-    elif found.pw_uid not in (owner, 0):
-        admit(volume, found.pw_uid)
     return volume

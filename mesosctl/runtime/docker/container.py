@@ -17,8 +17,6 @@ import msgspec
 
 from mesosctl.runtime.docker.create import ContainerPlace
 from mesosctl.runtime.docker.engine import Engine, EngineError
-from mesosctl.runtime.docker.image_accounts import admit_image_accounts
-from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
@@ -66,11 +64,6 @@ class DockerContainer:
         name = self._place.name
         tty = bool(request.get("Tty"))
         await self._engine.create(name, request)
-        if self._place.closed_volumes:
-            try:
-                await admit_image_accounts(self._engine, name, self._place.closed_volumes)
-            except (EngineError, OSError) as error:  # most images do not need it
-                log(f"Only root can open the persistent volumes: {error}")
         attached = asyncio.Event()
         output = asyncio.create_task(self._copy_output(attached, tty=tty))
         try:

@@ -69,8 +69,6 @@ class ContainerPlace(msgspec.Struct, frozen=True):
     """None: the image's."""
     resolver: ContainerResolver | None = None
     """None: the host has no names."""
-    closed_volumes: tuple[str, ...] = ()
-    """The directories of persistent volumes that are closed to other accounts."""
     process_limit: int | None = None
     """The task's parameter `pids-limit` takes precedence."""
 

@@ -1,42 +1,91 @@
-"""Lets the accounts of an image into the closed volumes of its container (`--close_volumes`).
-
-Many images start as root, create a directory in their volume, and switch to an account of their own, which then has to
-pass through the volume's top directory. An account of the host with the same id gets in as well.
-"""
+"""The accounts of an image, and the ids that Docker makes of a `user` with them."""
 
 from __future__ import annotations
 
 import io
 import tarfile
-from collections.abc import Sequence
-from pathlib import Path
+from collections.abc import Iterator
+from typing import NamedTuple
 
+from mesosctl.runtime.docker.create import LABEL_AGENT, ContainerPlace
 from mesosctl.runtime.docker.engine import Engine
-from mesosctl.runtime.posix_acl import let_read
+from mesosctl.runtime.executor.user import ROOT, Ids
 
 _LARGEST_BYTES = 2**18
+_LARGEST_ID = 2**31 - 1
 _MOST_ACCOUNTS = 100
 """An access control list has to fit into one block."""
 _FIRST_OF_TASKS = 60_000
 """From here on, ids are those of `nobody` and of the groups' accounts."""
 
 
-async def admit_image_accounts(engine: Engine, container: str, volumes: Sequence[str]) -> None:
-    """Call this after the container is created. Raises EngineError and OSError."""
-    uids = _uids(await engine.archive(container, "/etc/passwd", _LARGEST_BYTES))
-    for volume in map(Path, volumes):
-        if uids and volume.stat().st_uid == 0:  # otherwise the volume has its user
-            let_read(volume, uids)
+class ImageAccounts(NamedTuple):
+    default_user: str
+    """The image's `USER`; empty for root."""
+    users: dict[str, Ids]
+    groups: dict[str, int]
+
+    def resolve(self, user: str | None) -> Ids | None:
+        """The ids for `USER[:GROUP]`, each a name or a number. None if the image lacks a name."""
+        name, _, group = (user or self.default_user or "0").partition(":")
+        ids = self.users.get(name)
+        if (uid := _number(name)) is not None:
+            ids = next((known for known in self.users.values() if known.uid == uid), Ids(uid, ROOT.gid))
+        if ids is None or not group:
+            return ids
+        gid = _number(group) if group.isdecimal() else self.groups.get(group)
+        return None if gid is None else Ids(ids.uid, gid)
+
+    def service_uids(self) -> list[int]:
+        """The accounts that a program may switch to after it has started as root."""
+        return sorted({ids.uid for ids in self.users.values() if 0 < ids.uid < _FIRST_OF_TASKS})[-_MOST_ACCOUNTS:]
 
 
-def _uids(archive: bytes) -> list[int]:
+async def read_accounts(engine: Engine, image: str, place: ContainerPlace) -> ImageAccounts:
+    """Raises EngineError.
+
+    The engine only hands out the files of a container, so one is created but never started. It has the name and the
+    label of the task's, so that it is cleaned up like that one if the agent stops meanwhile.
+    """
+    body = {"Image": image, "Cmd": ["none"], "Labels": {LABEL_AGENT: place.agent_work_dir}}
+    await engine.create(place.name, body)
+    try:
+        container = await engine.inspect(place.name)
+        passwd = await engine.archive(place.name, "/etc/passwd", _LARGEST_BYTES)
+        group = await engine.archive(place.name, "/etc/group", _LARGEST_BYTES)
+    finally:
+        await engine.remove(place.name)
+    default_user = container["Config"].get("User") if container else None
+    return parse_accounts(default_user or "", passwd, group)
+
+
+def parse_accounts(default_user: str, passwd: bytes, group: bytes) -> ImageAccounts:
+    """`passwd` and `group` are tar archives with these files. The first line for a name counts."""
+    accounts = ImageAccounts(default_user, users={}, groups={})
+    for name, uid, gid in _entries(passwd):
+        if uid is not None and gid is not None:
+            accounts.users.setdefault(name, Ids(uid, gid))
+    for name, gid, _ in _entries(group):
+        if gid is not None:
+            accounts.groups.setdefault(name, gid)
+    return accounts
+
+
+def _entries(archive: bytes) -> Iterator[tuple[str, int | None, int | None]]:
+    """The name of each line, and its third and fourth field as numbers."""
     try:
         with tarfile.TarFile(fileobj=io.BytesIO(archive)) as tar:
             member = tar.next()
-            passwd = tar.extractfile(member) if member and member.isfile() else None
-            lines = passwd.read(_LARGEST_BYTES).splitlines() if passwd else []
+            file = tar.extractfile(member) if member and member.isfile() else None
+            content = file.read(_LARGEST_BYTES) if file else b""
     except tarfile.TarError:
-        return []
-    numbers = (fields[2] for line in lines if len(fields := line.split(b":")) > 2)
-    uids = {int(number) for number in numbers if number.isdigit() and len(number) <= 5}
-    return sorted(uid for uid in uids if 0 < uid < _FIRST_OF_TASKS)[-_MOST_ACCOUNTS:]
+        return
+    for line in content.decode(errors="replace").splitlines():
+        fields = line.split(":")
+        if len(fields) >= 4:
+            yield fields[0], _number(fields[2]), _number(fields[3])
+
+
+def _number(text: str) -> int | None:
+    is_number = text.isascii() and text.isdecimal() and len(text) <= len(str(_LARGEST_ID))
+    return int(text) if is_number and int(text) <= _LARGEST_ID else None

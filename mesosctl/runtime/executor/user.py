@@ -4,7 +4,18 @@ from __future__ import annotations
 
 import os
 import pwd
-from typing import Any
+from typing import Any, NamedTuple
+
+
+class Ids(NamedTuple):
+    uid: int
+    gid: int
+
+    def __str__(self) -> str:
+        return f"{self.uid}:{self.gid}"
+
+
+ROOT = Ids(0, 0)
 
 
 def account(user: str) -> pwd.struct_passwd:
@@ -13,6 +24,20 @@ def account(user: str) -> pwd.struct_passwd:
         return pwd.getpwnam(user)
     except (KeyError, ValueError):
         raise LookupError(f"No such user '{user}' on this agent") from None
+
+
+def ids_of(user: str) -> Ids:
+    """Raises LookupError."""
+    entry = account(user)
+    return Ids(entry.pw_uid, entry.pw_gid)
+
+
+def has_account(user: str) -> bool:
+    try:
+        account(user)
+    except LookupError:
+        return False
+    return True
 
 
 def user_variables(user: str | None, sandbox: str) -> dict[str, str]:

@@ -10,12 +10,15 @@ from __future__ import annotations
 import asyncio
 import logging
 import math
+import os
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from pathlib import Path
 
 import msgspec
 
 from mesosctl.runtime.agent.containerizer.base import MB, Json, LaunchError, holding
+from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
@@ -26,9 +29,11 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
+from mesosctl.runtime.agent.volume_owner import give_volumes
 from mesosctl.runtime.agent.volumes import bind_volumes, volume_paths
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import docker_image, in_docker
+from mesosctl.runtime.container_rights import wanted_user
 from mesosctl.runtime.docker.create import (
     LABEL_AGENT,
     NAME_PREFIX,
@@ -38,11 +43,13 @@ from mesosctl.runtime.docker.create import (
     limits_of,
 )
 from mesosctl.runtime.docker.engine import Engine, EngineError
+from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
 from mesosctl.runtime.executor.docker import task_request
 from mesosctl.runtime.executor.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
-from mesosctl.runtime.executor.user import account
+from mesosctl.runtime.executor.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.names.published import container_resolver
+from mesosctl.runtime.posix_acl import let_read
 from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
@@ -98,6 +105,7 @@ class DockerContainerizer:
                 await self._provide(docker, executor)
             if container.type is ContainerInfo.Type.MESOS:
                 place = await self._as_in_mesos(place, docker.image, executor.user)
+            place = await self._with_user(place, container, executor)
             variables[DOCKER_PLACE] = msgspec.json.encode(place).decode()
         except (EngineError, OSError, ValueError, LookupError) as error:
             raise LaunchError(str(error)) from None
@@ -107,7 +115,6 @@ class DockerContainerizer:
         # The executor of a command task runs outside the container, whose limits are those of the task.
         own = executor.info.resources if not executor.is_command else ()
         held = Resources.of([*own, *(resource for task in executor.tasks() for resource in task.info.resources)])
-        volumes = volume_paths(self._flags.work_dir, executor.resources())
         return ContainerPlace(
             socket=self._flags.docker_socket,
             name=f"{NAME_PREFIX}{executor.container_id}",
@@ -117,24 +124,56 @@ class DockerContainerizer:
             cpus=held.scalar("cpus"),
             mem=held.scalar("mem"),
             enable_cfs=self._flags.cgroups_enable_cfs,
-            binds=tuple(
-                bind_volumes(self._flags.work_dir, self._flags.sandbox_directory, executor.resources(), executor.user)
-            ),
+            binds=tuple(bind_volumes(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
             variables=self._variables,
             secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
             resolver=container_resolver(),
-            closed_volumes=tuple(map(str, volumes)) if self._flags.close_volumes else (),
             process_limit=self._flags.task_process_limit,
         )
 
     async def _as_in_mesos(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """A container of type MESOS runs as the task's user, and in the sandbox unless its image sets a directory."""
-        entry = account(user) if user else None
         return msgspec.structs.replace(
             place,
-            user=f"{entry.pw_uid}:{entry.pw_gid}" if entry else None,
+            user=str(ids_of(user)) if user else None,
             working_directory=await self._engine.working_directory(image) or place.mapped_sandbox,
         )
+
+    async def _with_user(
+        self, place: ContainerPlace, container: ContainerInfo, executor: ExecutorRecord
+    ) -> ContainerPlace:
+        """Find out who the container runs as, and give that user its volumes and its sandbox."""
+        docker, command = docker_info(container), executor.info.command or CommandInfo(shell=False)
+        volumes = volume_paths(self._flags.work_dir, executor.resources())
+        wanted = wanted_user((parameter.key, parameter.value) for parameter in docker.parameters)
+        if docker.network is ContainerInfo.DockerInfo.Network.HOST or executor.user is None:
+            wanted = None  # on the host's network, an id is an identity
+        is_user_of_image = command.user is not None and not has_account(command.user)
+        if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or wanted is not None):
+            return place
+
+        image = await read_accounts(self._engine, docker.image, place)
+        if wanted is not None:
+            place = msgspec.structs.replace(place, user=str(self._unprivileged(wanted, image, executor)))
+        ids = image.resolve(create_request(place, container, command, executor.resources()).get("User"))
+        if ids is None:
+            return place  # the engine knows better, or says what is wrong
+
+        if ids.uid != ROOT.uid:
+            os.chown(executor.directory, *ids)
+        await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), [ids])
+        if self._flags.close_volumes and ids.uid == ROOT.uid:
+            _admit_image_accounts(image, volumes)
+        return place
+
+    def _unprivileged(self, wanted: str, image: ImageAccounts, executor: ExecutorRecord) -> Ids:
+        assert executor.user is not None
+        setuid_works = not self._flags.confines(executor.user)
+        chosen = unprivileged_user(wanted, image, ids_of(executor.user), setuid_works=setuid_works)
+        if chosen.remark:
+            with open_output(executor.directory, "stderr", executor.user) as stderr:
+                stderr.write(f"{chosen.remark}\n".encode())
+        return chosen.ids
 
     async def _with_log_limits(self, place: ContainerPlace) -> ContainerPlace:
         """The engine keeps its own copy of a container's output, for `docker logs`."""
@@ -280,6 +319,17 @@ class DockerContainerizer:
         task = asyncio.get_running_loop().create_task(_logged(work))
         self._pending.add(task)
         task.add_done_callback(self._pending.discard)
+
+
+def _admit_image_accounts(image: ImageAccounts, volumes: Sequence[Path]) -> None:
+    """Many images start as root, create a directory in their volume, and switch to an account of their own, which then
+    has to pass through the volume's top directory. An account of the host with the same id gets in as well."""
+    for volume in volumes:
+        if image.service_uids() and volume.stat().st_uid == ROOT.uid:  # otherwise the volume has its user
+            try:
+                let_read(volume, image.service_uids())
+            except OSError as error:  # most images do not need it
+                log.warning("Only root can open the volume %s: %s", volume, error)
 
 
 async def _logged(work: object) -> None:

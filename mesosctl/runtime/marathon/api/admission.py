@@ -34,6 +34,7 @@ from mesosctl.marathon_model.validation_limits import tree_excess
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import Context, beside, caller, flag
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
+from mesosctl.runtime.marathon.api.never_root import with_never_root
 from mesosctl.runtime.marathon.api.rights import (
     foreign_secrets,
     limited_login,
@@ -171,6 +172,7 @@ class TreeAdmission:
         """The tree with its service ports. The limits come first, because they bound the work of all other checks."""
         require_own_changes(self._request, old, drafted)
         _refuse(tree_excess(old, drafted, self._context.setup.limits))
+        drafted = with_never_root(old, drafted, limited_login(self._request), self._context.task_users)
         flags = self._context.flags
         return assign_service_ports(old, drafted, flags.local_port_min, flags.local_port_max)
 

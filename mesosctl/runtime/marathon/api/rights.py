@@ -33,9 +33,9 @@ from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import APP, route_of
-from mesosctl.runtime.marathon.api.unprivileged import NOBODY, lifted_memory, privileges
+from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.task_users import TaskUsers
+from mesosctl.runtime.marathon.core.task_users import NOBODY, TaskUsers
 
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}
@@ -252,10 +252,10 @@ def require_own_vips(request: web.Request, old: RunSpec | None, new: RunSpec) ->
 
 def _overreach(login: LoginEntry, old: RunSpec | None, new: RunSpec, users: TaskUsers) -> list[Violation]:
     """Root on a host, memory without a limit, and the secrets of other groups, which a task could print."""
-    return [*_privileges(login, new, users), *lifted_memory(old, new), *foreign_secrets(login, secret_sources(new))]
+    return [*privileges_for(login, new, users), *lifted_memory(old, new), *foreign_secrets(login, secret_sources(new))]
 
 
-def _privileges(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
+def privileges_for(login: LoginEntry, spec: RunSpec, users: TaskUsers) -> list[Violation]:
     """Where groups have accounts, only a login for all groups may use one that others share."""
     default, own = users.default(spec.id), users.of_group(spec.id)
     if own is None:

@@ -16,9 +16,8 @@ import msgspec
 
 from mesosctl.marathon_model import RunSpec, Violation, app, pod
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
+from mesosctl.runtime.marathon.core.task_users import NOBODY
 
-NOBODY = "nobody"
-"""Every host has this account."""
 BURST = 4
 """How many times its `mem` a task may use by `resourceLimits`."""
 _CONFINE = "needs a user and the Docker parameter security-opt=no-new-privileges"
@@ -38,7 +37,7 @@ _OPEN: dict[type, str] = {
     "resourceLimits secrets upgradeStrategy user version versionInfo",
     app.AppCheck: f"http tcp exec {_CHECK_TIMES}",
     app.AppHealthCheck: f"protocol path portIndex port command ignoreHttp1xx ipProtocol {_HEALTH_TIMES}",
-    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName",
+    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName neverRoot",
     app.AppVolume: "containerPath hostPath mode persistent secret",
     app.Constraint: "fieldName operator value",
     app.Container: "type docker volumes portMappings",
@@ -93,6 +92,12 @@ def privileges(spec: RunSpec, task_user: str | None, accounts: Sequence[str | No
     return list(_Review(spec, task_user, accounts or (task_user, NOBODY)).of(spec, ""))
 
 
+def can_be_kept_from_root(spec: app.App) -> bool:
+    """Check whether agents may choose an app's user. On the host's network an id is an identity, and files are fetched
+    by an account of the host."""
+    return spec.container is not None and spec.container.type == "DOCKER" and spec.network != "host" and not spec.fetch
+
+
 class _Memory(NamedTuple):
     """In MB."""
 
@@ -135,7 +140,8 @@ class _Review:
         docker = container.docker if container and container.type == "DOCKER" else None
         self._in_docker = docker is not None
         parameters = [(parameter.key, parameter.value) for parameter in docker.parameters] if docker else []
-        self._root_inside = self._in_docker and is_root_inside(bool(spec.user), parameters)
+        self._never_root = isinstance(spec, app.App) and spec.is_never_root and can_be_kept_from_root(spec)
+        self._root_inside = self._in_docker and not self._never_root and is_root_inside(bool(spec.user), parameters)
 
     def of(self, value: object, path: str) -> Iterator[Violation]:
         if isinstance(value, tuple):
@@ -158,7 +164,10 @@ class _Review:
         """The open fields of one part whose values are not harmless, and why."""
         match part:
             case app.App():
-                if part.user or not self._in_docker:
+                if self._never_root:
+                    if (part.user or "").partition(":")[0] in ("root", "0"):
+                        yield "user", f"root {_ADMIN}; use one of the image's accounts, or UID:GID"
+                elif part.user or not self._in_docker:
                     yield from self._user(part.user or self._task_user)
                 if not self._in_docker:
                     yield from _variables("env", part.env)
@@ -178,7 +187,7 @@ class _Review:
             case app.AppVolume(hostPath=str(path)) if not self._is_own_volume(path):
                 yield "hostPath", f"{_ADMIN}, unless it names a persistent volume of this Docker app"
             case app.AppVolume() if part.persistent and self._root_inside:
-                yield "persistent", _CONFINE
+                yield "persistent", "needs a user other than root" if self._may_choose_user() else _CONFINE
             case app.Fetch() if not part.uri.startswith(_REMOTE):
                 yield "uri", f"must begin with one of {', '.join(_REMOTE)}"
             case app.Fetch() if self._root_inside:
@@ -188,6 +197,9 @@ class _Review:
             # The agent would follow links in another volume. The model keeps the files of secrets out of those.
             case pod.VolumeMount() if "/" in part.mountPath and not self._is_secret(part):
                 yield "mountPath", "must be a name in the sandbox, without a slash"
+
+    def _may_choose_user(self) -> bool:
+        return isinstance(self._spec, app.App) and can_be_kept_from_root(self._spec)
 
     def _is_own_volume(self, host_path: str) -> bool:
         """Whether a mount's source is a persistent volume of the same app, or a directory in one."""

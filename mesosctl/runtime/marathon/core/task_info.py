@@ -12,8 +12,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from mesosctl.marathon_model import App, AppHealthCheck, EnvSecret, Fetch, PortDefinition, PortMapping, ResourceLimits
 from mesosctl.marathon_model import AppVolume as AppVolume
 from mesosctl.marathon_model.app import HttpCheck, ShellCommand, TcpCheck
+from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, never_root
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
+from mesosctl.runtime.marathon.core.task_users import NOBODY
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol import tasks
 from mesosctl.runtime.protocol.basics import (
@@ -65,9 +67,9 @@ def task_info(app: App, task_id: str, match: Match, options: Options, secrets: S
     """`secrets` comes from `SecretStore.resolve`."""
     plain = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = environment_of({**plain, **app.env}, secrets)
-    in_docker = app.container is not None and app.container.type == "DOCKER"
-    command = _command(app, variables, app.user or (None if in_docker else options.task_users.default(app.id)))
-    container = _container(app, match.ports, secrets)
+    account = options.task_users.default(app.id)
+    command = _command(app, variables, _user(app, account))
+    container = _container(app, match.ports, secrets, _confinement(app, account))
     executor = app.executor or options.executor
     own_executor = executor not in _COMMAND_EXECUTORS
     return TaskInfo(
@@ -86,6 +88,22 @@ def task_info(app: App, task_id: str, match: Match, options: Options, secrets: S
         discovery=_discovery(app, match.ports),
         limits=limits_of(app.resourceLimits),
     )
+
+
+def _user(app: App, account: str | None) -> str | None:
+    """`account` is the app's default on the host."""
+    if app.is_never_root:
+        return NOBODY if account in (None, "root") else account
+    in_docker = app.container is not None and app.container.type == "DOCKER"
+    return app.user or (None if in_docker else account)
+
+
+def _confinement(app: App, account: str | None) -> tuple[Parameter, ...]:
+    """The parameters of Docker that keep a task from being root. The app's own account is not the image's to define."""
+    if not app.is_never_root:
+        return ()
+    parameters = [STAY_UNPRIVILEGED] if app.user == _user(app, account) else never_root(app.user)
+    return tuple(Parameter(key, value) for key, value in parameters)
 
 
 def limits_of(limits: ResourceLimits | None) -> dict[str, Value.Scalar]:
@@ -169,7 +187,9 @@ def _executor(
     )
 
 
-def _container(app: App, ports: Sequence[int | None], secrets: SecretValues) -> ContainerInfo | None:
+def _container(
+    app: App, ports: Sequence[int | None], secrets: SecretValues, confinement: Sequence[Parameter]
+) -> ContainerInfo | None:
     networks = tuple(
         NetworkInfo(
             name=network.name or (DEFAULT_BRIDGE if network.mode == "container/bridge" else None),
@@ -196,7 +216,7 @@ def _container(app: App, ports: Sequence[int | None], secrets: SecretValues) -> 
                     for host, inside, protocol in _mappings(app, ports)
                 ),
                 privileged=docker.privileged,
-                parameters=tuple(Parameter(parameter.key, parameter.value) for parameter in docker.parameters),
+                parameters=(*(Parameter(given.key, given.value) for given in docker.parameters), *confinement),
                 force_pull_image=docker.forcePullImage,
             ),
             network_infos=networks if app.network == "container" else (),

@@ -5,6 +5,8 @@ from __future__ import annotations
 import hashlib
 from typing import NamedTuple
 
+NOBODY = "nobody"
+"""Every host has this account."""
 _LONGEST_NAME = 32
 _DIGEST_CHARACTERS = 8
 

@@ -1,0 +1,52 @@
+"""Chooses the user of a Docker container that must never be root (see `container_rights`)."""
+
+from __future__ import annotations
+
+import grp
+import pwd
+from typing import NamedTuple
+
+from mesosctl.runtime.agent.containerizer.base import LaunchError
+from mesosctl.runtime.docker.image_accounts import ImageAccounts
+from mesosctl.runtime.executor.user import ROOT, Ids
+
+
+class ChosenUser(NamedTuple):
+    ids: Ids
+    remark: str = ""
+    """For the task's output, if it does not run as its image expects."""
+
+
+def unprivileged_user(wanted: str, image: ImageAccounts, account: Ids, *, setuid_works: bool) -> ChosenUser:
+    """The user that a task wants, or else its image's. If the image's is unsafe, the task's account on the host.
+
+    `setuid_works`: the app's author can gain rights on the host by running a setuid program. Raises LaunchError.
+    """
+    ids = image.resolve(wanted)
+    problem = _problem(ids, account, setuid_works=setuid_works)
+    if ids and not problem:
+        return ChosenUser(ids)
+    if wanted:
+        raise LaunchError(f"Cannot run as user '{wanted}': {problem}")
+    user = image.default_user or "root"
+    return ChosenUser(account, f"Running as {account} instead of the image's user '{user}': {problem}")
+
+
+def _problem(ids: Ids | None, account: Ids, *, setuid_works: bool) -> str:
+    if ids is None:
+        return "the image has no such account or group; set user to UID:GID"
+    if ids.uid == ROOT.uid:
+        return "root needs an admin; set user to one of the image's accounts, or to UID:GID"
+    if setuid_works and ids != account and _is_known_on_host(ids):
+        return f"the host uses {ids} too; set user to other ids, or ask an admin for hardening.no_new_privileges"
+    return ""
+
+
+def _is_known_on_host(ids: Ids) -> bool:
+    for look_up, number in ((pwd.getpwuid, ids.uid), (grp.getgrgid, ids.gid)):
+        try:
+            look_up(number)
+        except KeyError:
+            continue
+        return True
+    return False
