@@ -15,6 +15,7 @@ from mesosctl.cli.common import (
     run_options_without,
     yes_option,
 )
+from mesosctl.cli.rotation import pause_option, paused_lines
 from mesosctl.cli.session import Session
 from mesosctl.cli.status_table import login_lines
 from mesosctl.errors import ExitCode
@@ -27,10 +28,13 @@ from mesosctl.text import host_list, plural
 @outcome.documented("recover secrets")
 @inventory_option
 @dry_run_option
+@pause_option
 @yes_option
 @accept_option
 @run_options_without("limit")
-def secrets(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions) -> ExitCode:
+def secrets(
+    inventory: Path, dry_run: bool, pause: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
+) -> ExitCode:
     """Manage a secured cluster again after its control machine's files were lost.
 
     Needs only the inventory and root access to the hosts. Reads the passwords and certificates from the hosts, then
@@ -57,9 +61,13 @@ def secrets(inventory: Path, dry_run: bool, yes: bool, accepted: tuple[str, ...]
         session.say("The certificate authority, all certificates and all passwords will be replaced.")
         session.say("Services will restart one at a time, up to three times. Tasks will keep running.")
 
-    done = session.perform(RecoverSecrets(), yes=yes, dry_run=dry_run, accepted=accepted, show=show)
+    done = session.perform(RecoverSecrets(pause=pause), yes=yes, dry_run=dry_run, accepted=accepted, show=show)
     if not done.outcome:
         return ExitCode.CHANGES_PENDING if done.plan.pending else ExitCode.OK
+    if done.outcome.is_paused:
+        outcome.note(paused=True)
+        session.say("\n".join(paused_lines(session.cluster, "recover secrets")))
+        return ExitCode.OK
     for line in ("", *login_lines(session.cluster)):
         session.say(line)
     session.say("\nNext: mesosctl keys rotate, if the SSH keys were lost too; then mesosctl state export FILE")

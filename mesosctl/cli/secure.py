@@ -8,10 +8,11 @@ from pathlib import Path
 import click
 
 from mesosctl.cli import outcome, summary
-from mesosctl.cli.common import RunOptions, dry_run_option, inventory_option, run_options, yes_option
+from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, inventory_option, run_options, yes_option
+from mesosctl.cli.rotation import pause_option, paused_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.cli.status_table import login_lines
-from mesosctl.errors import ExitCode
+from mesosctl.errors import ExitCode, UsageError
 from mesosctl.operations.secure import Secure, SecureChange, SecurePlan, not_rotated
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
@@ -22,9 +23,13 @@ EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 @inventory_option
 @dry_run_option
 @click.option("--rotate", is_flag=True, help="Replace the certificate authority, certificates and generated passwords.")
+@pause_option
 @yes_option
+@accept_option
 @run_options
-def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: RunOptions) -> ExitCode:
+def secure(
+    inventory: Path, dry_run: bool, rotate: bool, pause: bool, yes: bool, accepted: tuple[str, ...], options: RunOptions
+) -> ExitCode:
     """Turn on passwords and TLS for ZooKeeper, masters, agents and Marathon, even in a running cluster.
 
     Writes `secure: true` into the inventory, creates certificates and passwords, and bootstraps the hosts. In a running
@@ -35,9 +40,11 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
     With --rotate all services restart three times, one at a time: they accept the new passwords and certificates
     alongside the old ones, use the new ones, and forget the old ones. Run it again if it was interrupted.
     """
+    if pause and not rotate:
+        raise UsageError("only a rotation can pause", fix="add --rotate")
     session = Session(inventory, options, stages=STAGE_NAMES)
     session.expect_question(answered=yes or dry_run)
-    operation, name = Secure(session.cluster, rotate=rotate), session.cluster.name
+    operation, name = Secure(session.cluster, rotate=rotate, pause=pause), session.cluster.name
     outcome.note(cluster=name, new_keys=operation.makes_keys, runs=[], change=str(operation.change))
     if operation.change is SecureChange.ROTATE:
         outcome.note(hosts_to_restart=[host.name for host in session.cluster.hosts])
@@ -57,8 +64,12 @@ def secure(inventory: Path, dry_run: bool, rotate: bool, yes: bool, options: Run
             session.say("Services will restart one at a time, twice (ZooKeeper up to three times).")
             session.say("Tasks will keep running.")
 
-    report = session.perform(operation, yes=yes, dry_run=dry_run, show=show).report
-    if operation.change is SecureChange.BOOTSTRAP and report:
+    done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accepted, show=show)
+    if done.outcome and done.outcome.is_paused:
+        outcome.note(paused=True)
+        session.say("\n".join(paused_lines(session.cluster, "secure --rotate")))
+        return ExitCode.OK
+    if operation.change is SecureChange.BOOTSTRAP and (report := done.report):
         outcome.note(**summary.document(report))
         if (code := session.finish(report)) is not ExitCode.OK:
             return code

@@ -22,7 +22,7 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.logs import service_named
 from mesosctl.operations import services
-from mesosctl.operations.base import StepsOperation
+from mesosctl.operations.base import Impact, StepsOperation
 from mesosctl.operations.preconditions import no_disaster
 from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.text import host_list
@@ -69,7 +69,9 @@ def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions)
     """
     session = Session(inventory, options)
     question = f"Stop these services of {session.cluster.name}? Tasks will keep running."
-    operation = StepsOperation(action="stop-cluster", steps=services.stop_steps(), question=question)
+    operation = StepsOperation(
+        action="stop-cluster", steps=services.stop_steps(), question=question, known_impact=Impact(is_watched=False)
+    )
     return session.apply(operation, yes=yes, dry_run=dry_run)
 
 
@@ -94,6 +96,7 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
         action=f"restart {component.service}",
         steps=[services.restart_step(component, secrets.token_hex(4))],
         question=f"Restart {component.service} on {host_list(hosts, 60)}?",
+        known_impact=Impact(),
     )
     code = session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
     if not dry_run and code is not ExitCode.INTERRUPTED:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.clients.answers import Spec
+from mesosctl.clients.answers import ShownSpec, Spec
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import SCALARS, Agent
 from mesosctl.marathon_model import SINGLE_INSTANCE, Constraint
@@ -72,12 +72,15 @@ def read(marathon: MarathonClient) -> dict[str, Workload]:
         current = {action.target: action.action for action in deployment.current_actions}
         for id in deployment.affected:
             actions[id] += (current.get(id, "Wait"),)
-    return {
-        shown.id: _app(shown.spec, shown.answer, actions[shown.id])
-        if isinstance(shown.answer, AppAnswer)
-        else _pod(shown.spec, shown.answer, actions[shown.id])
-        for shown in (*marathon.apps(embed=("tasks", "readiness")), *marathon.pods())
-    }
+    listed = (*marathon.apps(embed=("tasks", "readiness")), *marathon.pods())
+    return {shown.id: of(shown, actions[shown.id]) for shown in listed}
+
+
+def of(shown: ShownSpec, actions: tuple[str, ...] = ()) -> Workload:
+    """From a pod's status, or an app with its tasks."""
+    if isinstance(shown.answer, AppAnswer):
+        return _app(shown.spec, shown.answer, actions)
+    return _pod(shown.spec, shown.answer, actions)
 
 
 def scale(marathon: MarathonClient, workload: Workload, instances: int) -> None:

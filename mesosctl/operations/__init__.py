@@ -8,8 +8,9 @@ carries out that plan. Both reach the hosts and the cluster's APIs through a `co
 1. It takes the locks, and begins the audit record.
 2. It surveys the selected hosts and the cluster's servers, and refuses hosts of another cluster.
 3. It checks the operation's `preconditions`.
-4. It calls `plan`, shows the plan, and asks.
-5. It calls `apply`, ends the audit record, and releases the locks.
+4. It calls `plan`, refuses to take away what apps use (`dependents`), shows the plan, and asks.
+5. It calls `apply`, and fails unless the apps that worked before still do.
+6. It ends the audit record, and releases the locks.
 
 So an operation that is refused has changed nothing. A command in `cli/` builds the operation from its options, passes
 it to `Session.perform`, and renders the plan and the outcome. `tests/unit/fake_hosts.py` runs operations without SSH.

@@ -10,7 +10,6 @@ from typing import Any, Generic, TypeVar
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import Context
-from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 
@@ -51,14 +50,21 @@ class Impact:
 
     applies: Cluster | None = None
     """The inventory that the selected hosts are configured from. Whatever it takes away from apps must be accepted."""
+    stages: Collection[str] | None = None
+    """The stages that do so; None for all."""
     leaving: Collection[str] = ()
     """The hosts that the plan gives up without a successor."""
+    ends: Collection[str] = ()
+    """The roles of which the plan says that no host will have them any more."""
     interrupted: Collection[str] = ()
     """The apps and pods of which the plan says that they stop, or lose instances."""
     replaces_authority: bool = False
     """Whether servers get certificates that their present clients do not trust."""
     is_watched: bool = True
     """False if Marathon cannot be asked afterwards: the plan stops it, or changes the login to its hosts."""
+
+    def includes(self, stage: str) -> bool:
+        return self.stages is None or stage in self.stages
 
 
 P = TypeVar("P", bound=Plan)
@@ -77,6 +83,8 @@ class Operation(ABC, Generic[P, R]):
     works_without_secrets = False
     """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. Its
     command must have `--accept`."""
+    accepts_with = "bootstrap"
+    """The command whose `--accept` lets it take something away from apps."""
     accepts: Sequence[str] = ()
     """The ids of refusals that do not concern it."""
 
@@ -96,9 +104,8 @@ class Operation(ABC, Generic[P, R]):
         """Find out what has to be done, and change nothing. Raises RefusedError if it must not be done."""
 
     def impact(self, plan: P, context: Context) -> Impact:
-        """By default all apps must keep working, and a plan with the stage `configure` applies the inventory."""
-        configures = any(step.stage.name == CONFIGURE for step in plan.steps)
-        return Impact(applies=context.cluster if configures else None)
+        """By default all apps must keep working, and the steps of the plan apply the inventory."""
+        return Impact(applies=context.cluster, stages={step.stage.name for step in plan.steps})
 
     @abstractmethod
     def apply(self, plan: P, context: Context) -> R:
@@ -116,7 +123,8 @@ class StepsOperation(Operation[Plan, Outcome]):
     guarded: bool = False
     """Whether the safety checks come first."""
     requires: Sequence[Precondition] = ()
-    stops_services: bool = False
+    known_impact: Impact | None = None
+    """For steps that do not apply the inventory, although they have the names of its stages."""
 
     def preconditions(self) -> Sequence[Precondition]:
         return self.requires
@@ -125,7 +133,7 @@ class StepsOperation(Operation[Plan, Outcome]):
         return planned(context, self.steps, self.question, revert=self.revert, guarded=self.guarded)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
-        return Impact(is_watched=not self.stops_services)
+        return self.known_impact or super().impact(plan, context)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         mode = Mode(write=True, revert=self.revert, diff=context.diff)

@@ -10,7 +10,7 @@ from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 
 TIMEOUT = 600.0
@@ -36,6 +36,9 @@ class DrainAgent(Operation[DrainPlan, Outcome]):
             moves = drain.plan()
         pending = moves.agent.state != "DRAINED" or bool(moves.moves)
         return DrainPlan(pending=pending, question=f"Drain {self.host.name}?", moves=moves)
+
+    def impact(self, plan: DrainPlan, context: Context) -> Impact:
+        return Impact(interrupted=plan.moves.killed)
 
     def apply(self, plan: DrainPlan, context: Context) -> Outcome:
         move_tasks(context, self.host, plan.moves, self.timeout)

@@ -12,7 +12,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.model import Keys
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import key_files
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import all_hosts_selected
 from mesosctl.report import Report
@@ -55,6 +55,9 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         replaced = "\n".join(filter(None, (old.replaced, old.operator_public, old.node_public)))
         return _preview(context, replace(key_files.TO_BE_MADE, replaced=replaced))
 
+    def impact(self, plan: Plan, context: Context) -> Impact:
+        return Impact(is_watched=False)
+
     def apply(self, plan: Plan, context: Context) -> RotatedKeys:
         from mesosctl.transport.ssh import OnlyKey
 
@@ -79,6 +82,9 @@ class RevokeOperator(Operation[Plan, Outcome]):
     def plan(self, context: Context) -> Plan:
         return _preview(context, key_files.revoke_operator(context.cluster, self.key, store=False))
 
+    def impact(self, plan: Plan, context: Context) -> Impact:
+        return Impact(is_watched=False)
+
     def apply(self, plan: Plan, context: Context) -> Outcome:
         return Outcome(report=_install(context, key_files.revoke_operator(context.cluster, self.key), final=True))
 
@@ -98,6 +104,9 @@ class RevokeKeys(Operation[Plan, Outcome]):
             )
         question = f"Remove the keys of {context.cluster.name} from {len(context.limit.hosts)} hosts?"
         return replace(_preview(context, key_files.revoked(context.cluster)), question=question)
+
+    def impact(self, plan: Plan, context: Context) -> Impact:
+        return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         report = _install(context, key_files.revoked(context.cluster), final=True)

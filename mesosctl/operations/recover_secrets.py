@@ -20,8 +20,9 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, authorities
 from mesosctl.operations import secure, workflow
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
+from mesosctl.operations.base import Impact, Operation, Plan, Precondition
 from mesosctl.operations.context import Context, expect
+from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.private_files import keep_copy, state_folder
 from mesosctl.resources.program import PLAN
@@ -53,10 +54,14 @@ class RecoveryPlan(Plan):
     """The rotation has to wait for these hosts."""
 
 
-class RecoverSecrets(Operation[RecoveryPlan, Outcome]):
+class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
     action = "recover secrets"
     works_without_secrets = True
-    accepts = (authority.CLUSTER_SECRETS,)
+    accepts_with = action
+
+    def __init__(self, *, pause: bool = False) -> None:
+        self._pause = pause
+        self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
 
     def preconditions(self) -> Sequence[Precondition]:
         return [all_hosts_selected("secrets are recovered from all hosts at once")]
@@ -84,7 +89,13 @@ class RecoverSecrets(Operation[RecoveryPlan, Outcome]):
             raise _no_master(context)
         return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not current))
 
-    def apply(self, plan: RecoveryPlan, context: Context) -> Outcome:
+    def impact(self, plan: RecoveryPlan, context: Context) -> Impact:
+        if plan.unreachable:
+            return Impact()
+        replaces_authority = secure.uses_old_authority(plan.recovered or context.cluster.vault)
+        return Impact(applies=context.cluster, replaces_authority=replaces_authority)
+
+    def apply(self, plan: RecoveryPlan, context: Context) -> secure.Rotated:
         if plan.recovered:
             state = ClusterState(context.cluster.state_dir)
             context.changing("certificates and passwords")
@@ -98,8 +109,7 @@ class RecoverSecrets(Operation[RecoveryPlan, Outcome]):
                 f"{host_list(plan.unreachable, 60)} cannot be reached",
                 fix=f"bring it back, and run this again. {LOST}",
             )
-        secure.rotate(context.accepting(secure.FRAMEWORKS))
-        return Outcome()
+        return secure.rotate(context.accepting(secure.FRAMEWORKS), pause=self._pause)
 
 
 def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:

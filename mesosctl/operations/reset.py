@@ -23,7 +23,7 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import refusals, workflow
-from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
@@ -73,6 +73,13 @@ class Reset(Operation[ResetPlan, Outcome]):
             _note_kept_keys(plan.report, kept)
         holdings = at_stake(context) if context.limit.stages is None else ()
         return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
+
+    def impact(self, plan: ResetPlan, context: Context) -> Impact:
+        hosts = context.limit.hosts
+        if context.limit.stages is not None or any(host.is_server for host in hosts):
+            return Impact(is_watched=False)
+        ending = {task.app for agent in plan.holdings for task in agent.tasks}
+        return Impact(leaving=[host.name for host in hosts], interrupted=ending)
 
     def apply(self, plan: ResetPlan, context: Context) -> Outcome:
         report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)

@@ -17,6 +17,7 @@ from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, origins
 from mesosctl.operations.base import Operation, P, R
 from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.report import HostReport, Report, new_run_id
 from mesosctl.tasks import identity, settle
@@ -66,16 +67,26 @@ def perform(
         for precondition in operation.preconditions():
             precondition(context)
         plan = operation.plan(context)
+        dependents = Dependents(context, operation.impact(plan, context), operation.lost())
+        losses = dependents.losses(command=operation.accepts_with) if plan.pending else []
         show(plan)
+        for loss in losses:
+            context.events.warn(f"warning: {loss}")
         if not (dry_run or plan.pending):
             settle.remember(context.cluster)
         if dry_run or not plan.pending:
             ledger.reports += [plan.report] if plan.report else []
             return Performed(plan, None)
-        if plan.question and not yes:
+        asks = bool(plan.question) and not yes
+        if asks:
             context.events.confirm(plan.question, plan.answer)
             ledger.end_survey()  # the operator may have taken a long time
-        return Performed(plan, _apply(operation, plan, context))
+        dependents.note_working(afresh=asks)
+        outcome = _apply(operation, plan, context)
+        has_failed = outcome.report is not None and (outcome.report.failed or outcome.report.interrupted)
+        if ledger.has_changed and not has_failed:
+            dependents.await_working()
+        return Performed(plan, outcome)
 
 
 def _witnesses(cluster: Cluster) -> Sequence[Host]:

@@ -15,11 +15,12 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import edit
 from mesosctl.model import MOVING, Cluster
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OPERATOR
+from mesosctl.model.vault import OPERATOR, Vault
 from mesosctl.operations import workflow
 from mesosctl.operations.backup import znodes
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
+from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import all_hosts_selected, reachable
 from mesosctl.resources.program import APPLY, PLAN
 from mesosctl.security import vault
@@ -43,15 +44,24 @@ class SecurePlan(Plan):
     is_running: bool = False
 
 
-class Secure(Operation[SecurePlan, Outcome]):
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Rotated(Outcome):
+    is_paused: bool = False
+    """Both authorities are valid, and the old one is still in use."""
+
+
+class Secure(Operation[SecurePlan, Rotated]):
     action = "secure"
 
-    def __init__(self, cluster: Cluster, *, rotate: bool) -> None:
+    def __init__(self, cluster: Cluster, *, rotate: bool, pause: bool = False) -> None:
         is_secure = cluster.secure is True
         self.change = (
             SecureChange.TURN_ON if not is_secure else SecureChange.ROTATE if rotate else SecureChange.BOOTSTRAP
         )
         self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
+        self._pause = pause
+        self.accepts = [LOST_AUTHORITY] if pause else []
+        self.accepts_with = "secure --rotate" if rotate else "secure"
 
     def preconditions(self) -> Sequence[Precondition]:
         whole = all_hosts_selected("a cluster is secured on all hosts at once")
@@ -81,18 +91,21 @@ class Secure(Operation[SecurePlan, Outcome]):
         question = f"Secure the cluster {cluster.name}?"
         return SecurePlan(question=question, steps=steps, report=report, is_running=is_running)
 
-    def apply(self, plan: SecurePlan, context: Context) -> Outcome:
+    def impact(self, plan: SecurePlan, context: Context) -> Impact:
+        replaces_authority = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)
+        return Impact(applies=context.cluster, replaces_authority=replaces_authority)
+
+    def apply(self, plan: SecurePlan, context: Context) -> Rotated:
         context = context.accepting(FRAMEWORKS)
         if self.change is SecureChange.BOOTSTRAP:
-            return Outcome(report=context.execute(plan.steps, APPLY, final=True))
+            return Rotated(report=context.execute(plan.steps, APPLY, final=True))
         if self.change is SecureChange.ROTATE:
-            rotate(context)
-            return Outcome()
+            return rotate(context, pause=self._pause)
         if plan.is_running:
             context = _declare(context, MOVING)
             _require_credentials(context)
         _declare(context, True)
-        return Outcome()
+        return Rotated()
 
 
 def not_rotated(cluster: Cluster) -> list[str]:
@@ -112,8 +125,13 @@ def not_rotated(cluster: Cluster) -> list[str]:
     return kept
 
 
-def rotate(context: Context) -> None:
-    """Go through the steps of a rotation, from where an interrupted one stopped."""
+def uses_old_authority(stored: Vault | None) -> bool:
+    """Whether a rotation has yet to give the servers certificates of the new authority."""
+    return stored is not None and (not stored.rotating or stored.generations[0] is not stored.newest)
+
+
+def rotate(context: Context, *, pause: bool) -> Rotated:
+    """Go through the steps of a rotation, from where an earlier one stopped. With `pause`, only through the first."""
     stored = vault.read(ClusterState(context.cluster.state_dir))
     if not (stored and stored.rotating):
         stored = vault.advance(context.cluster)
@@ -124,8 +142,11 @@ def rotate(context: Context) -> None:
         _give_data(context.cluster)
         if len(stored.generations) == 1:
             break
+        if pause and uses_old_authority(stored):
+            return Rotated(is_paused=True)
         stored = vault.advance(context.cluster)
     vault.finish(context.cluster)
+    return Rotated()
 
 
 def _declare(context: Context, secure: bool | str) -> Context:

@@ -47,6 +47,15 @@ def unpacked(word: str) -> dict[str, Any]:
         return {}
 
 
+def document_in(word: str) -> object:
+    """The JSON in a `packed` answer with the status 200; None for any other, and for one that is cut off."""
+    try:
+        head, _, body = gzip.decompress(base64.b64decode(word)).partition(b"\n\n")
+        return json.loads(body) if head.split()[1:2] == [b"200"] else None
+    except (OSError, EOFError, ValueError):
+        return None
+
+
 def basic(credential: str) -> str:
     """A bash command that sets `$head` to the credential in a word of bash, `user:password`."""
     return rf"""head="Authorization: Basic $(printf %s {credential} | base64 -w 0)"$'\r\n'"""

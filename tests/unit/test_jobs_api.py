@@ -9,16 +9,15 @@ from typing import Any
 
 import pytest
 
-from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import ExitCode
 from mesosctl.marathon_model import Setup, ValidationError
 from mesosctl.marathon_model.job import job_app
 from mesosctl.marathon_model.job_admission import admit_job
-from mesosctl.operations.upgrade.new_fields import lost_jobs
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.upgrade.new_fields import casualties
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.protocol.tasks import TaskState
-from mesosctl.transport.http import HttpServer
 from tests.unit import app_server
 from tests.unit.marathon_api import Api, api_test, serving
 from tests.unit.test_cli import run as cli
@@ -205,6 +204,5 @@ def test_marathon_without_jobs_is_named_as_such(words: str) -> None:
 
 
 def test_rollback_names_the_jobs_that_would_stop() -> None:
-    with app_server.serving(lambda *_: (200, [job() | {"description": "", "labels": {}}])) as server:
-        (loss,) = lost_jobs(MarathonClient([HttpServer(server.url)]))
-    assert loss.startswith("shop.dump: the previous version cannot run jobs")
+    (loss,) = casualties(Listing(jobs=[job()]), ["jobs"], keeps_names=False)
+    assert str(loss).startswith("shop.dump: the previous version cannot run jobs")

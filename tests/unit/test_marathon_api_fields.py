@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 from mesosctl.marathon_model import app_json, parse_app, parse_pod, pod_json, put
-from mesosctl.operations.upgrade.new_fields import losses
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.upgrade.new_fields import casualties
 from mesosctl.runtime.protocol.tasks import UNLIMITED
 from tests.unit.marathon_api import Api, api_test
 
@@ -125,6 +124,6 @@ def test_a_rollback_names_the_new_features_in_use() -> None:
         ),
     ]
     pod = pod_json(parse_pod({**POD, "containers": [{**CONTAINER, "resourceLimits": LIMITS}]}))
-    marathon = SimpleNamespace(definitions=lambda: [*(app_json(parse_app(app)) for app in apps), pod])
-    named = [line.partition(":")[0] for line in losses(marathon)]
+    listing = Listing(apps=[app_json(parse_app(app)) for app in apps], pods=[{"spec": pod}])
+    named = [", ".join(group.ids) for group in casualties(listing, ["fields"], keeps_names=False)]
     assert named == ["/limited, /g/p", "/limited", "/far", "/image", "/data", "/private"]

@@ -9,7 +9,7 @@ from mesosctl.clients import workloads
 from mesosctl.clients.jobs import runs_by_host
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT
 from mesosctl.operations.patch import batches, needs, planning, turn
@@ -66,6 +66,11 @@ class Patch(Operation[PatchPlan, Patched]):
         question = f"{self.action.capitalize()} {plural(len(turns), 'host')} of {context.cluster.name}?"
         size = batches.largest(context.cluster.hosts, context.options.parallel)
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
+
+    def impact(self, plan: PatchPlan, context: Context) -> Impact:
+        """Apps return with their host, unless its agent was drained before and stays so."""
+        planned = (turn.moves for turn in plan.turns if turn.moves and turn.moves.agent.deactivated)
+        return Impact(interrupted={app for moves in planned for app in moves.killed})
 
     def apply(self, plan: PatchPlan, context: Context) -> Patched:
         servers, rebooted = _servers(context), []

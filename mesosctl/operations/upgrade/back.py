@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
-from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
+from mesosctl.operations.dependents import listing
 from mesosctl.operations.services import stop_step
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
@@ -30,6 +31,8 @@ class RollbackPlan(Plan):
     before: Mapping[str, HostStatus] = field(default_factory=dict)
     losses: Sequence[str] = ()
     """Features in use that the previous version lacks."""
+    named: Collection[str] = ()
+    """The apps, pods and jobs in them."""
 
 
 class Rollback(Operation[RollbackPlan, Outcome]):
@@ -57,47 +60,56 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             steps.insert(1, USERS_STEP)
         steps[:0] = map(stop_step, lost)
         plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?", guarded=False)
-        losses = list(_lost_features(cluster)) if "users" in former.lacks else []
-        if NAMES in lost:
-            losses.append(
-                "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from "
-                "the inventory"
-            )
-        if INGRESS in lost:
-            ingresses = [host.name for host in cluster.with_role(Role.INGRESS)]
-            losses.append(
-                f"the previous version has no ingress: {host_list(ingresses, 60)} will stop working as one; remove "
-                "that role from the inventory"
-            )
-        if "alerts" in former.lacks and cluster.settings(Monitoring).alerts.has_receivers:
-            losses.append(
-                "the previous version has no monitoring.alerts: its receivers may get no more alerts; remove that key "
-                "from the inventory"
-            )
-        if "fields" in former.lacks and context.cluster.with_role(Role.MARATHON):
-            with context.apis() as apis:
-                losses += new_fields.losses(apis.marathon)
-        if "jobs" in former.lacks and context.cluster.with_role(Role.MARATHON):
-            with context.apis() as apis:
-                losses += new_fields.lost_jobs(apis.marathon)
-        if "task_limits" in former.lacks and context.cluster.tasks != TaskLimits():
-            losses.append(
-                "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
-                "images (docs/defaults.md)"
-            )
-        if "limits" in former.lacks:
-            losses += _lost_protections(context.cluster)
-            if NAMES not in lost and cluster.with_role(Role.NAMES) and cluster.with_role(Role.MARATHON):
-                with context.apis() as apis:
-                    losses += new_fields.renamed_apps(apis.marathon)
-        return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses)
+        losses = list(_lost_settings(cluster, former.lacks))
+        named: set[str] = set()
+        if new_fields.could_lose(former.lacks) and cluster.with_role(Role.MARATHON):
+            # A rollback must also work while Marathon is down.
+            if apps := listing.as_surveyed(context, without=(), with_jobs=True):
+                keeps_names = NAMES not in lost and bool(cluster.with_role(Role.NAMES))
+                casualties = new_fields.casualties(apps, former.lacks, keeps_names=keeps_names)
+                losses += map(str, casualties)
+                named = {id for group in casualties for id in group.ids}
+            else:
+                losses.append("cannot check whether apps and jobs use what the previous version lacks")
+        return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=named)
+
+    def impact(self, plan: RollbackPlan, context: Context) -> Impact:
+        return Impact(interrupted=plan.named, ends=plan.former.lacks)
 
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
         mode = Mode(write=True, diff=context.diff)
         return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, guarded=False, final=True))
 
 
-def _lost_features(cluster: Cluster) -> Iterator[str]:
+def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
+    """What the inventory declares, and the previous version lacks."""
+    if "users" in lacks:
+        yield from _lost_accounts(cluster)
+    if "names" in lacks and cluster.with_role(Role.NAMES):
+        yield (
+            "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from the "
+            "inventory"
+        )
+    if "ingress" in lacks and (ingresses := [host.name for host in cluster.with_role(Role.INGRESS)]):
+        yield (
+            f"the previous version has no ingress: {host_list(ingresses, 60)} will stop working as one; remove that "
+            "role from the inventory"
+        )
+    if "alerts" in lacks and cluster.settings(Monitoring).alerts.has_receivers:
+        yield (
+            "the previous version has no monitoring.alerts: its receivers may get no more alerts; remove that key "
+            "from the inventory"
+        )
+    if "task_limits" in lacks and cluster.tasks != TaskLimits():
+        yield (
+            "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
+            "images (docs/defaults.md)"
+        )
+    if "limits" in lacks:
+        yield from _lost_protections(cluster)
+
+
+def _lost_accounts(cluster: Cluster) -> Iterator[str]:
     if names := [user.name for user in cluster.users if user.is_active]:
         yield (
             f"the previous version has no users: {host_list(names, 60)} will be unable to log in until the next upgrade"

@@ -45,23 +45,23 @@ def standing(cluster: Cluster, host: Host) -> str:
     leader: followers forward the request."""
     own = re.escape(_advertised(cluster, host))
     leader, follower = rf's|.*"leader" *: *"{own}".*|leader|p;t', 's|.*"leader" *: *"[^"].*|follower|p'
-    return f"{_get(cluster, host, '/v2/leader')} | sed -n -e {sh(leader)} -e {sh(follower)}"
+    return f"{get_path(cluster, host, '/v2/leader')} | sed -n -e {sh(leader)} -e {sh(follower)}"
 
 
 def metrics(cluster: Cluster, host: Host) -> str:
     """A sh command that prints the answer of the host's Marathon to `/metrics`."""
-    return _get(cluster, host, "/metrics")
+    return get_path(cluster, host, "/metrics")
 
 
 def troubled(cluster: Cluster, host: Host) -> str:
     """A sh command that prints the diagnoses of the apps and pods that are in trouble."""
     before_0_4 = "status=failing&status=waiting&status=unhealthy"  # those releases ignore `troubled`
-    return _get(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
+    return get_path(cluster, host, f"/v2/diagnoses?troubled=true&{before_0_4}")
 
 
 def set_aside_items(cluster: Cluster, host: Host) -> str:
     """A sh command that prints the stored items that Marathon cannot act on."""
-    return _get(cluster, host, "/v2/set-aside")
+    return get_path(cluster, host, "/v2/set-aside")
 
 
 def address(cluster: Cluster, host: Host) -> str:
@@ -78,7 +78,8 @@ def _advertised(cluster: Cluster, host: Host) -> str:
     return endpoint(marathon_flags(cluster, host)["hostname"], cluster.marathon.client_port)
 
 
-def _get(cluster: Cluster, host: Host, path: str) -> str:
+def get_path(cluster: Cluster, host: Host, path: str) -> str:
+    """A sh command that prints the answer of the host's Marathon to a GET."""
     flags, tls = cluster.marathon.flags, cluster.marathon.https_only
     file = sh(credentials_file(cluster))
     return get(

@@ -1,0 +1,197 @@
+"""After an operation: every app and pod that was running and served still is.
+
+An app counts only if it worked in full, and only as long as nobody changes it. Nothing waits if all is well.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import dataclass
+from typing import NamedTuple
+
+from mesosctl.clients import workloads
+from mesosctl.clients.answers import ShownSpec, decoded
+from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model.answers.diagnosis import AppStatus, Diagnosis
+from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.model import Host, Role
+from mesosctl.operations.context import Context
+from mesosctl.operations.dependents import listing
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.tasks.mesos.service import AGENT
+from mesosctl.tasks.refusal import SHOWN, some
+from mesosctl.text import plural
+
+SETTLE_SECONDS = 180.0
+"""How long apps may take to work again: a leader may have to be elected, and tasks replaced."""
+REPORT_SECONDS = 20.0
+"""How long the ingress may take to tell a new leader what it serves. One of an earlier release never does."""
+QUIET_SECONDS = 5.0
+"""A shorter wait is not worth a line on the screen."""
+POLL_SECONDS = 0.5
+CRASH_LOOP = 2
+"""A task that has crashed this often does not count as running, even between two crashes."""
+
+END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
+"""Safety checks that list the tasks which will end on the selected agents, or on those that have left."""
+GIVE_UP_APPS = frozenset(
+    {"marathon-zk-path", "marathon-principal", "marathon-role", "marathon-removed", "mesos-registry"}
+)
+"""Safety checks that say that any app may be lost."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AppCondition:
+    """An app or a pod at one moment."""
+
+    definition: object
+    """Differs once somebody has changed or scaled it. A drain, which scales it up and back, leaves it as it was."""
+    instances: int
+    ready: int
+    hosts: frozenset[str]
+    is_deploying: bool
+    diagnosis: Diagnosis | None
+
+    @property
+    def works(self) -> bool:
+        is_sound = self.diagnosis is None or self.diagnosis.status == AppStatus.RUNNING
+        return 0 < self.instances <= self.ready and is_sound and not self.is_deploying
+
+    @property
+    def urls(self) -> tuple[AppUrl, ...]:
+        return self.diagnosis.urls if self.diagnosis else ()
+
+
+class Shortfall(NamedTuple):
+    """Why an app does not count as working yet."""
+
+    reason: str
+    is_certain: bool = True
+
+
+def working(
+    context: Context, before: Listing, *, named: Collection[str], lost: Collection[str]
+) -> dict[str, AppCondition]:
+    """The apps and pods that must work afterwards. The plan has `named` others, and does not contact `lost` hosts."""
+    if GIVE_UP_APPS.intersection(context.accepted):
+        return {}
+    conditions = {id: condition for id, condition in _conditions(before).items() if condition.works}
+    doomed = _doomed_agents(context, lost, {host for condition in conditions.values() for host in condition.hosts})
+    return {id: condition for id, condition in conditions.items() if id not in named and not condition.hosts & doomed}
+
+
+def _doomed_agents(context: Context, lost: Collection[str], in_use: set[str]) -> set[str]:
+    """The host names of agents whose tasks will end, or are gone although Marathon has not noticed yet."""
+    facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
+
+    def hostnames(hosts: Collection[Host]) -> set[str]:
+        configured = (facts[host.name].mesos.agent for host in hosts if host.name in facts)
+        names = {agent.flags.get("hostname", "") for agent in configured if agent}
+        return names.union(*((host.name, host.address) for host in hosts))
+
+    silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.ledger.unreachable]
+    stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
+    doomed = hostnames([*silent, *stopped])
+    if END_TASKS.intersection(context.accepted):
+        doomed |= hostnames(context.limit.hosts) | (in_use - hostnames(agents))
+    return doomed
+
+
+def await_working(context: Context, expected: Mapping[str, AppCondition], *, without: Collection[str]) -> None:
+    """Return as soon as each app has been seen working. Raises MesosctlError if some do not in time."""
+    hosts = listing.marathon_hosts(context, without=without)
+    if not (hosts and expected):
+        return
+    began, is_told = time.monotonic(), False
+    pending = dict.fromkeys(expected, Shortfall("Marathon does not answer"))
+    while True:
+        if current := listing.ask(context, hosts):
+            pending = _shortfalls(context, {id: expected[id] for id in pending}, _conditions(current))
+        else:
+            pending = dict.fromkeys(pending, Shortfall("Marathon does not answer"))
+        if not pending:
+            return
+        waited = time.monotonic() - began
+        if waited >= REPORT_SECONDS and not any(shortfall.is_certain for shortfall in pending.values()):
+            context.events.warn("\n".join(["warning: cannot tell whether these are still served:", *_lines(pending)]))
+            return
+        if waited >= SETTLE_SECONDS:
+            raise _failure(context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain})
+        if waited >= QUIET_SECONDS and not is_told:
+            is_told = True
+            context.events.say(
+                "\n".join([f"Waiting up to {SETTLE_SECONDS:g} s for these to work again:", *_lines(pending)])
+            )
+        time.sleep(POLL_SECONDS)
+
+
+def _shortfalls(
+    context: Context, expected: Mapping[str, AppCondition], current: Mapping[str, AppCondition]
+) -> dict[str, Shortfall]:
+    if destroyed := [id for id in expected if id not in current]:
+        context.events.warn(f"note: Marathon no longer has {some(destroyed, 'apps')}")
+    unchanged = (id for id in expected if id in current and current[id].definition == expected[id].definition)
+    return {id: shortfall for id in unchanged if (shortfall := _shortfall(expected[id], current[id]))}
+
+
+def _shortfall(before: AppCondition, now: AppCondition) -> Shortfall | None:
+    diagnosis = now.diagnosis
+    if diagnosis and diagnosis.failing and diagnosis.failing.crashes >= CRASH_LOOP * diagnosis.failing.instances:
+        return Shortfall(diagnosis.message)
+    if now.ready < before.instances:
+        counts = f"{now.ready} of {plural(before.instances, 'instance')} ready"
+        return Shortfall(f"{counts}: {diagnosis.message}" if diagnosis and diagnosis.message else counts)
+    served = {(url.port_index, url.host_name) for url in before.urls if url.state == UrlState.SERVED}
+    # An ingress host that did not serve a service port before need not do so now.
+    unserved = {url.url for url in before.urls if url.state != UrlState.SERVED}
+    lacking = [
+        url
+        for url in now.urls
+        if (url.port_index, url.host_name) in served and url.url not in unserved and url.state != UrlState.SERVED
+    ]
+    if not lacking:
+        return None
+    worst = min(lacking, key=lambda url: url.state == UrlState.UNKNOWN)
+    return Shortfall(f"{worst.url or 'its port'}: {worst.message}", is_certain=worst.state != UrlState.UNKNOWN)
+
+
+def _conditions(listed: Listing) -> dict[str, AppCondition]:
+    apps = (ShownSpec(decoded(app, AppAnswer, "Marathon"), app) for app in listed.apps)
+    pods = (ShownSpec(decoded(pod, PodAnswer, "Marathon"), pod) for pod in listed.pods)
+    return {shown.id: _condition(shown) for shown in (*apps, *pods)}
+
+
+def _condition(shown: ShownSpec) -> AppCondition:
+    answer, workload = shown.answer, workloads.of(shown)
+    definition: object
+    if isinstance(answer, AppAnswer):
+        configured_at = answer.version_info.last_config_change_at if answer.version_info else answer.version
+        definition, is_deploying = (configured_at, answer.instances), bool(answer.deployments)
+    else:
+        definition = {field: value for field, value in answer.spec.items() if field != "version"}
+        is_deploying = answer.status != "STABLE"
+    return AppCondition(
+        definition=definition,
+        instances=workload.instances,
+        ready=workload.ready,
+        hosts=frozenset(replica.hostname for replica in workload.replicas),
+        is_deploying=is_deploying,
+        diagnosis=answer.diagnosis,
+    )
+
+
+def _lines(pending: Mapping[str, Shortfall]) -> Iterator[str]:
+    for id in sorted(pending)[:SHOWN]:
+        yield f"  - {id}: {pending[id].reason}"
+    if len(pending) > SHOWN:
+        yield f"  - and {len(pending) - SHOWN} more"
+
+
+def _failure(context: Context, broken: Mapping[str, Shortfall]) -> MesosctlError:
+    headline = f"{context.action} has made all its changes, but these apps worked before and do not now:"
+    return MesosctlError(
+        "\n".join([headline, *_lines(broken)]),
+        fix="`mesosctl doctor` names the cause, and `mesosctl audit` the changes",
+    )

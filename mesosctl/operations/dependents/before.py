@@ -1,0 +1,250 @@
+"""Before an operation: which apps and jobs will lose something that they use.
+
+What the hosts provide is compared with what the plan leaves. Hosts and volumes are not here: the operations that take
+them away name their apps themselves, in `Impact.interrupted`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+from urllib.parse import urlsplit
+
+from mesosctl.facts import Facts
+from mesosctl.marathon_model.answers.serving import UrlState
+from mesosctl.model import Cluster, Role
+from mesosctl.operations.base import Impact
+from mesosctl.operations.context import Context
+from mesosctl.operations.dependents.listing import Json, Listing
+from mesosctl.operations.hooks import CONFIGURE
+from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
+from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos import task_user
+from mesosctl.tasks.names.component import COMPONENT as NAMES
+from mesosctl.tasks.refusal import Refusal
+
+LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
+LOST_OWNER, LOST_AUTHORITY = "lost-owner", "lost-authority"
+
+_NAME_IN_USE = re.compile(r'\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory|"VIP_?\d+":')
+_UNRELATED = ("id", "tasks", "diagnosis", "constraints")
+"""Fields in which ids and the names of hosts may look like our names."""
+_HOST_NAMES = re.compile(r"HAPROXY_\d+_VHOST")
+_SHOWN = 20
+
+
+class Dependent(NamedTuple):
+    """An app, a pod or a job."""
+
+    id: str
+    name: str
+    """For people: the id of a job does not show what it is."""
+    definition: Json
+    urls: Sequence[Json] = ()
+    """Those that the ingress serves, as `AppUrl`s."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Withdrawal:
+    """Something that the cluster provides, and may not after the operation."""
+
+    id: str
+    what: str
+    """A clause that the names of those concerned follow."""
+    fix: str
+    concerns: Callable[[Dependent], bool]
+    is_announced: bool = False
+    """The operation is there to do this, so it needs no `--accept`."""
+    is_certain: bool = True
+    """False if only Marathon's answer shows whether anything is taken away."""
+
+
+class Loss(NamedTuple):
+    withdrawal: Withdrawal
+    dependents: Sequence[Dependent]
+
+    def __str__(self) -> str:
+        names = [dependent.name for dependent in self.dependents]
+        more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
+        return f"{self.withdrawal.what}: {', '.join(names[:_SHOWN])}{more}"
+
+    def refusal(self) -> Refusal:
+        return Refusal(id=self.withdrawal.id, where="", what=str(self), fix=self.withdrawal.fix, may_be_accepted=True)
+
+
+def _uses_names(dependent: Dependent) -> bool:
+    written = {field: value for field, value in dependent.definition.items() if field not in _UNRELATED}
+    return bool(_NAME_IN_USE.search(json.dumps(written)))
+
+
+def _has_urls(dependent: Dependent) -> bool:
+    """Before 0.4, only the labels tell."""
+    labels = dependent.definition.get("labels") or {}
+    return bool(dependent.urls) or any(name.startswith("HAPROXY_") for name in labels)
+
+
+_NO_NAMES = Withdrawal(
+    id=LOST_NAMES,
+    what="names will be turned off, but these have a VIP or refer to a name",
+    fix="keep `names` in the inventory, or change these definitions first",
+    concerns=_uses_names,
+)
+_NO_INGRESS = Withdrawal(
+    id=LOST_URLS,
+    what="no host will be an ingress, so these will lose their URLs",
+    fix="keep the role ingress, or give it to another host",
+    concerns=_has_urls,
+)
+
+
+def withdrawals(context: Context, impact: Impact) -> list[Withdrawal]:
+    """What the plan takes away, as far as the survey shows."""
+    selected = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
+    taken = [*_announced(context.cluster, impact), *_authority(context.cluster, impact)]
+    if cluster := impact.applies:
+        if impact.includes(CONFIGURE):
+            taken += [*_secrets(cluster, selected), *_account(cluster, selected)]
+        if impact.includes(NAMES.stage):
+            taken += _names(cluster, selected)
+        if impact.includes(INGRESS.stage):
+            taken += _ingress(cluster, selected)
+    return taken
+
+
+def losses(taken: Sequence[Withdrawal], listing: Listing) -> list[Loss]:
+    """The withdrawals that concern somebody."""
+    dependents = list(_dependents(listing)) if taken else []
+    candidates = (Loss(withdrawal, list(filter(withdrawal.concerns, dependents))) for withdrawal in taken)
+    return [loss for loss in candidates if loss.dependents]
+
+
+def _dependents(listing: Listing) -> Iterator[Dependent]:
+    for app in listing.apps:
+        urls = (app.get("diagnosis") or {}).get("urls", ())
+        yield Dependent(app["id"], app["id"], app, [url for url in urls if url["state"] == UrlState.SERVED])
+    for pod in listing.pods:
+        yield Dependent(pod["id"], pod["id"], pod["spec"])
+    for job in listing.jobs:
+        yield Dependent(job["id"], f"job {job['id']}", job["run"])
+
+
+def _secrets(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    has_them = any(facts.mesos.marathon and "secret_keys" in facts.mesos.marathon.flags for facts in hosts)
+    if has_them and "secret_keys" not in {**secret_keys.flags(cluster), **cluster.marathon.flags}:
+        yield Withdrawal(
+            id=LOST_SECRETS,
+            what="secrets will be turned off, so these cannot start new tasks",
+            fix="keep `secrets: true` under `marathon`, or remove the secrets from these definitions first",
+            concerns=lambda dependent: bool(dependent.definition.get("secrets")),
+        )
+
+
+class _Accounts(NamedTuple):
+    """As whom Marathon runs the commands and pods that have no `user`."""
+
+    shared: str
+    by_group: bool
+
+    @classmethod
+    def of(cls, flags: Mapping[str, str]) -> _Accounts:
+        return cls(flags.get("task_user") or flags.get("mesos_user") or "root", "group_users" in flags)
+
+
+def _account(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    """An agent hands a persistent volume over to the new account, but never a directory of its host."""
+    new = _Accounts.of({**task_user.marathon_flags(cluster, bundled=True), **cluster.marathon.flags})
+    present = {_Accounts.of(facts.mesos.marathon.flags) for facts in hosts if facts.mesos.marathon}
+    if new.shared == "root" or not present - {new}:
+        return
+    only_groups = all(accounts.shared == new.shared for accounts in present)
+
+    def concerns(dependent: Dependent) -> bool:
+        is_in_group = "/" in dependent.id[1:] if dependent.id.startswith("/") else "." in dependent.id
+        return (is_in_group or not only_groups) and _writes_to_host_as_default_user(dependent.definition)
+
+    yield Withdrawal(
+        id=LOST_OWNER,
+        what="new tasks will run as another account, which may be unable to write to the hostPath of these",
+        fix="set `user` in their definitions to the account that owns the files, or change the files' owner",
+        concerns=concerns,
+    )
+
+
+def _writes_to_host_as_default_user(definition: Json) -> bool:
+    container = definition.get("container") or {}
+    if definition.get("user") or definition.get("docker") or container.get("type") == "DOCKER":
+        return False
+    if (containers := definition.get("containers")) and all(member.get("user") for member in containers):
+        return False
+    volumes = (*container.get("volumes", ()), *definition.get("volumes", ()))
+    return any(
+        (volume.get("hostPath") or volume.get("host") or "").startswith("/") and volume.get("mode") != "RO"
+        for volume in volumes
+    )
+
+
+def _names(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    if any(NAMES.service in facts.enabled for facts in hosts) and not cluster.with_role(Role.NAMES):
+        yield _NO_NAMES
+
+
+def _ingress(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
+    if not any(INGRESS.service in facts.enabled for facts in hosts):
+        return
+    if not cluster.with_role(Role.INGRESS):
+        yield _NO_INGRESS
+        return
+    settings = cluster.settings(Ingress)
+    yield Withdrawal(
+        id=LOST_URLS,
+        what="the ingress will no longer have the group or the service port of these",
+        fix="keep it in ingress.groups or ingress.service_ports, or change these definitions first",
+        concerns=lambda dependent: not all(_stays(url, dependent.definition, settings) for url in dependent.urls),
+        is_certain=False,
+    )
+
+
+def _stays(url: Json, app: Json, settings: Ingress) -> bool:
+    """Whether an ingress with these settings still serves a URL of an app."""
+    labels = app.get("labels") or {}
+    groups = labels.get(f"HAPROXY_{url['portIndex']}_GROUP") or labels.get("HAPROXY_GROUP") or "internal"
+    if {*settings.groups, "internal"}.isdisjoint(_words(groups)):
+        return False
+    if url.get("hostName"):
+        return True
+    port = urlsplit(url["url"]).port
+    return port is None or any(first <= port <= last for first, last in settings.ranges)
+
+
+def _announced(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+    """The roles that end because that is what the operation is for."""
+    for role, withdrawal in ((Role.NAMES, _NO_NAMES), (Role.INGRESS, _NO_INGRESS)):
+        hosts = cluster.with_role(role)
+        if hosts and (role in impact.ends or all(host.name in impact.leaving for host in hosts)):
+            yield replace(withdrawal, is_announced=True)
+
+
+def _authority(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+    domains = cluster.settings(Ingress).domains
+    if not (impact.replaces_authority and domains and cluster.with_role(Role.INGRESS)):
+        return
+
+    def has_our_certificate(dependent: Dependent) -> bool:
+        labels = dependent.definition.get("labels") or {}
+        names = (name for label, value in labels.items() if _HOST_NAMES.fullmatch(label) for name in _words(value))
+        return any(name.lower() in domains or f"*.{name.lower().partition('.')[2]}" in domains for name in names)
+
+    yield Withdrawal(
+        id=LOST_AUTHORITY,
+        what="HTTPS clients that trust only the present authority will reject the new certificates of these",
+        fix="add --pause, which stops while both authorities are valid, so that you can hand out the new ca.pem",
+        concerns=has_our_certificate,
+    )
+
+
+def _words(text: str) -> list[str]:
+    return text.replace(",", " ").split()

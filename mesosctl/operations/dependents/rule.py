@@ -1,0 +1,71 @@
+"""The steps of the rule, in the order in which the runner calls them."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from dataclasses import dataclass, field
+
+from mesosctl.operations.base import Impact
+from mesosctl.operations.context import Context
+from mesosctl.operations.dependents import before, listing
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.refusals import refuse
+
+
+@dataclass
+class Dependents:
+    """The apps and jobs of a cluster, during one operation."""
+
+    context: Context
+    impact: Impact
+    lost: Collection[str]
+    """The hosts that must not be contacted."""
+    _listing: Listing | None = field(default=None, init=False)
+    _is_asked: bool = field(default=False, init=False)
+    _named: set[str] = field(default_factory=set, init=False)
+
+    def losses(self, *, command: str) -> list[str]:
+        """What apps and jobs will lose, for the plan. Raises RefusedError unless the operator has accepted that.
+
+        `command` is the one whose `--accept` does so.
+        """
+        taken = before.withdrawals(self.context, self.impact)
+        if not taken:
+            return []
+        is_certain = any(withdrawal.is_certain for withdrawal in taken)
+        self._ask(with_jobs=is_certain)
+        if self._listing is None:
+            is_unknown = is_certain and listing.has_run(self.context)
+            return (
+                ["Marathon does not answer, so the apps and jobs that this concerns are unknown"] if is_unknown else []
+            )
+        losses = before.losses(taken, self._listing)
+        unannounced = (loss.refusal() for loss in losses if not loss.withdrawal.is_announced)
+        refuse(unannounced, self.context.accepted, command=command)
+        self._named = {dependent.id for loss in losses for dependent in loss.dependents}
+        return list(map(str, losses))
+
+    def note_working(self, *, afresh: bool) -> None:
+        """Look at the apps right before the first change; `afresh` if time has passed since `losses`."""
+        if not self.impact.is_watched:
+            return
+        if afresh or not self._is_asked:
+            self._ask(with_jobs=False)
+        if self._listing is None and listing.has_run(self.context):
+            self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
+
+    def await_working(self) -> None:
+        """Raises MesosctlError if an app has stopped working that the plan did not name."""
+        context, earlier = self.context, self._listing
+        if not (self.impact.is_watched and earlier and (earlier.apps or earlier.pods)):
+            return
+        from mesosctl.operations.dependents import after  # a run without changes does not import Marathon's model
+
+        expected = after.working(context, earlier, named={*self._named, *self.impact.interrupted}, lost=self.lost)
+        if declared := context.ledger.declared:
+            context = context.with_cluster(declared)
+        after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
+
+    def _ask(self, *, with_jobs: bool) -> None:
+        self._listing = listing.as_surveyed(self.context, without=self.lost, with_jobs=with_jobs)
+        self._is_asked = True
