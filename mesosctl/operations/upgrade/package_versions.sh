@@ -11,7 +11,7 @@ offered() {
 	case $manager in
 	apt) apt-cache $apt_lists madison "$1" 2>/dev/null | awk -F '|' '{ gsub(/ /, "", $2); print $2 }' ;;
 	*)
-		timeout 180 "$manager" -q --setopt=metadata_expire=0 --showduplicates list "$1" 2>/dev/null |
+		timeout 180 "$manager" -q $readable_only --showduplicates list "$1" 2>/dev/null |
 			awk -v name="$1." 'index($1, name) == 1 && $3 !~ /^(@|installed)/ { print $2 }' | sed 's/^[0-9]*://' | sort -rV
 		;;
 	esac | uniq | tr '\n' ' '
