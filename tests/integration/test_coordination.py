@@ -4,11 +4,15 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import os
+import signal
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import aclosing, asynccontextmanager
+from pathlib import Path
 
 import pytest
 from kazoo.client import KazooClient
+from kazoo.protocol.connection import _SESSION_EXPIRED
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.master_link import MasterLink
@@ -21,6 +25,8 @@ from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.runtime.protocol.basics import Address, AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.codec import encode
+from tests import processes
+from tests.integration.candidate import candidate_process
 from tests.integration.fake_master import AGENT_ID, FakeMaster
 from tests.integration.zookeeper import ZooKeeper
 
@@ -180,6 +186,46 @@ def test_without_zookeeper_there_is_no_leader_once_the_session_may_have_ended(zo
     asyncio.run(scenario())
 
 
+def test_only_the_session_of_a_process_that_has_exited_is_released(
+    zookeeper: ZooKeeper, path: str, tmp_path: Path
+) -> None:
+    async def scenario() -> None:
+        url, log = zookeeper.url(path, "mesos:secret"), tmp_path / "log"
+        with candidate_process(url, log) as first:
+            async with candidate(url, "b") as second, another_client(zookeeper) as other:
+                await until(second, lambda: second.leader is not None)
+                nodes, session = sorted(other.get_children(f"/{path}")), second.session.id
+                (shell,) = processes.children(first.pid)
+                assert "secret" not in processes.command_line(shell) + processes.read(shell, "environ")
+
+                first.send_signal(signal.SIGSTOP)
+                processes.kill(shell, number=signal.SIGTERM)  # as systemd does
+                assert sorted(other.get_children(f"/{path}")) == nodes
+
+                first.kill()
+                await asyncio.to_thread(first.stdout.read)
+                assert other.get_children(f"/{path}") == nodes[1:]
+                await until(second, lambda: second.leads)
+                assert second.session.id == session
+        assert log.read_text().endswith("of the exited process was closed\n")
+        assert "Sending request" in log.read_text()
+        assert "passwd" not in log.read_text()
+
+    asyncio.run(scenario())
+
+
+def test_a_candidate_that_withdraws_leaves_no_process(zookeeper: ZooKeeper, path: str) -> None:
+    async def scenario() -> None:
+        before = set(processes.children(os.getpid()))
+        async with candidate(zookeeper.url(path), "a") as election:
+            await until(election, lambda: election.leads)
+            (shell,) = set(processes.children(os.getpid())) - before
+        assert not processes.is_alive(shell)
+        assert not election.valid
+
+    asyncio.run(scenario())
+
+
 class AgentWithNothing:
     """What an agent's connection works for."""
 
@@ -209,16 +255,10 @@ def test_an_agent_whose_session_ends(zookeeper: ZooKeeper, path: str, monkeypatc
 
     monkeypatch.setattr(detection, "ZooKeeperSession", Remembered)
 
-    def end(client_id: tuple[int, bytes]) -> None:
-        thief = KazooClient(zookeeper.server, timeout=TIMEOUT, client_id=client_id)
-        thief.start()
-        thief.stop()
-        thief.close()
-
     async def end_session() -> None:
         (session,) = sessions
         before = session.id
-        await asyncio.to_thread(end, session._client.client_id)
+        session._client._call(_SESSION_EXPIRED, None)  # as kazoo's own test harness does
         async with asyncio.timeout(WAIT_SECONDS):
             while not session.connected or session.id == before:
                 await asyncio.sleep(0.02)

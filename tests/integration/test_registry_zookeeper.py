@@ -31,7 +31,7 @@ def path() -> str:
 @asynccontextmanager
 async def connected(url: str) -> AsyncIterator[ZooKeeperSession]:
     changed = asyncio.Event()
-    session = ZooKeeperSession(parse_zookeeper(url), 30.0, changed.set)
+    session = ZooKeeperSession(parse_zookeeper(url), 60.0, changed.set)
     session.start()
     async with asyncio.timeout(WAIT_SECONDS):
         while not session.connected:
@@ -111,12 +111,9 @@ def test_a_write_outlasts_a_restart_of_zookeeper(zookeeper: ZooKeeper, path: str
             await storage.take_over()
             zookeeper.pause()
             write = asyncio.create_task(storage.apply({"agents/1": b"a"}))
-            await asyncio.sleep(0.1)
+            await asyncio.sleep(0)  # it is handed to kazoo
             zookeeper.kill()
-            try:
-                await asyncio.sleep(0.1)
-            finally:
-                zookeeper.start()
+            zookeeper.start()
             async with asyncio.timeout(WAIT_SECONDS):
                 await write
             await storage.apply({"agents/1": b"b"})

@@ -12,6 +12,7 @@ from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.session import ZooKeeperSession
 from mesosctl.tasks.zookeeper import session
 from tests.authority import Authority
+from tests.integration.candidate import candidate_process
 from tests.integration.zookeeper import ZooKeeper
 
 INVENTORY = """\
@@ -117,3 +118,10 @@ def test_readiness_opens_a_session_with_and_without_tls(server, zookeeper):
     assert opens_session(server.port, tls=False)
     assert opens_session(zookeeper.port, tls=False)
     assert not opens_session(zookeeper.port, tls=True)
+
+
+def test_the_session_of_a_killed_candidate_is_released_over_tls(server, tmp_path):
+    with candidate_process(server.url("released", f"mesos:{PASSWORD}"), tmp_path / "log") as process:
+        process.kill()
+        process.stdout.read()
+    assert (tmp_path / "log").read_text().endswith("of the exited process was closed\n")

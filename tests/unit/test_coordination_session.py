@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import socket
 from typing import cast
 
 import pytest
+from kazoo.exceptions import ConnectionDropped
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
 from mesosctl.runtime.coordination.detection import leader_at
@@ -48,6 +50,29 @@ def test_a_server_that_cannot_be_reached_leaves_time_for_the_others(monkeypatch:
     monkeypatch.setattr("kazoo.handlers.utils.create_tcp_connection", hang)
     asyncio.run(scenario())
     assert sum(timeouts[:3]) == 9.0
+
+
+def test_a_single_server_that_never_answers_a_connection_does_not_use_up_the_session(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """A ZooKeeper that is starting can do that, and answers the next connection."""
+    waits: list[float] = []
+
+    def silence(handler: object, timeout: float, *request: object, **options: object) -> None:
+        waits.append(timeout)
+        raise ConnectionDropped
+
+    async def scenario(port: int) -> None:
+        session = ZooKeeperSession(ZooKeeperUrl(f"127.0.0.1:{port}", "/x"), 9.0, lambda: None)
+        session.start()
+        while not waits:
+            await asyncio.sleep(0.01)
+        await session.close()
+
+    monkeypatch.setattr("kazoo.protocol.connection.ConnectionHandler._invoke", silence)
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        asyncio.run(scenario(server.getsockname()[1]))
+    assert waits[0] == 3.0
 
 
 def test_a_path_that_is_made_while_it_is_looked_at() -> None:

@@ -3,7 +3,7 @@
 The result is checked again several times within the session timeout. A leader writes its node each time, because a
 server that is cut off from the others still answers reads. The session lasts for nearly the timeout after the last
 successful check was sent. Until then (`valid`) no unknown candidate can lead, even if the connection breaks or the
-whole process stands still.
+whole process stands still. Only the end of the process frees its place earlier (see `release`).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from contextlib import suppress
 
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
 from mesosctl.runtime.coordination.detection import LABEL, candidates
+from mesosctl.runtime.coordination.release import SessionReleaser
 from mesosctl.runtime.coordination.session import (
     AuthFailedError,
     KazooException,
@@ -53,6 +54,7 @@ class Election:
         """Set when `leader` or `leads` changes; the waiter clears it."""
         self._due = asyncio.Event()
         self.session = ZooKeeperSession(url, session_timeout, self._due.set)
+        self._releaser = SessionReleaser(url)
         self._info = info
         self._timeout = session_timeout
         self._valid_until = 0.0
@@ -79,7 +81,8 @@ class Election:
             while True:
                 self._due.clear()
                 pause = self._timeout / CHECKS_PER_TIMEOUT
-                if self.session.connected:
+                if key := self.session.key:
+                    self._releaser.entrust(key)
                     try:
                         async with asyncio.timeout(self._patience):
                             await self._check()
@@ -98,7 +101,11 @@ class Election:
                     self._know(None, leads=False)
                 await self._wait(min(pause, max(0.0, self._valid_until - monotonic()) or pause))
         finally:
-            await self.session.close()
+            self._valid_until = 0.0  # another one leads as soon as the session is closed
+            try:
+                await self.session.close()
+            finally:
+                self._releaser.dismiss()
 
     async def _check(self) -> None:
         asked = monotonic()

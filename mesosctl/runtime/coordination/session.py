@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import math
 import os
 import socket
 import ssl
@@ -16,6 +17,7 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
+import msgspec
 from kazoo.exceptions import (
     AuthFailedError,
     ConnectionLoss,
@@ -40,14 +42,16 @@ __all__ = [
     "NoNodeError",
     "NodeExistsError",
     "SessionExpiredError",
+    "SessionKey",
     "ZnodeStat",
     "ZooKeeperSession",
+    "new_client",
 ]
 
 _RETRY_DELAYS = {"max_tries": -1, "delay": 0.1, "backoff": 2, "max_delay": 1.0}
 """How kazoo reconnects, in seconds."""
-
-
+_ATTEMPTS_PER_TIMEOUT = 3
+"""At least. A server that is starting may accept a connection and never answer on it."""
 REPEAT_SECONDS = 60.0
 
 
@@ -74,10 +78,11 @@ class Seldom(logging.Filter):
         return is_new
 
 
-def _is_no_login(record: logging.LogRecord) -> bool:
-    """Drops logins: at the level DEBUG kazoo logs all requests, and an `Auth` has the password."""
+def _has_no_password(record: logging.LogRecord) -> bool:
+    """At the level DEBUG and below, kazoo logs all requests and answers, with the passwords of logins and sessions."""
     arguments = record.args if isinstance(record.args, tuple) else ()
-    return not any(type(each).__name__ == "Auth" for each in arguments)
+    has_secret_message = any(type(argument).__name__ in ("Auth", "Connect") for argument in arguments)
+    return not has_secret_message and "session_passwd" not in str(record.msg)
 
 
 def _without_use_ssl(record: logging.LogRecord) -> bool:
@@ -89,7 +94,7 @@ def _without_use_ssl(record: logging.LogRecord) -> bool:
 
 log = logging.getLogger(__name__)
 log.addFilter(_without_use_ssl)
-log.addFilter(_is_no_login)
+log.addFilter(_has_no_password)
 log.addFilter(Seldom())
 
 
@@ -118,6 +123,36 @@ def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
     return handler
 
 
+class SessionKey(msgspec.Struct, frozen=True):
+    """Whoever has this can act as the session, or end it."""
+
+    id: int
+    password: bytes
+
+    def __repr__(self) -> str:
+        return f"SessionKey({self.id:#x})"
+
+
+def new_client(url: ZooKeeperUrl, timeout: float, resume: SessionKey | None = None) -> Any:
+    """Return a client of kazoo that is not started. Raises ValueError if the environment's TLS settings are wrong."""
+    from kazoo.client import KazooClient  # slow to import, and many programs do not use ZooKeeper
+    from kazoo.retry import KazooRetry
+
+    # kazoo waits for a server's first answer for the timeout divided by the number of entries.
+    servers = url.servers.split(",")
+    attempts = servers * math.ceil(_ATTEMPTS_PER_TIMEOUT / len(servers))
+    return KazooClient(
+        hosts=",".join(attempts),
+        timeout=timeout,
+        client_id=(resume.id, resume.password) if resume else None,
+        handler=_handler(timeout / len(attempts), tls.zookeeper(os.environ)),
+        default_acl=_acl(url),
+        auth_data=[("digest", login) for login in url.logins],
+        connection_retry=KazooRetry(**_RETRY_DELAYS),
+        logger=log,
+    )
+
+
 class ZooKeeperSession:
     """A ZooKeeper session. Must be created in the running event loop that uses it. `changed` is called, without
     arguments, whenever the connection or the session changes, and when a watch fires.
@@ -125,23 +160,12 @@ class ZooKeeperSession:
 
     def __init__(self, url: ZooKeeperUrl, timeout: float, changed: Callable[[], None]) -> None:
         """`timeout` of the session, in seconds. Raises ValueError if the environment's TLS settings are wrong."""
-        from kazoo.client import KazooClient  # slow to import, and many programs do not use ZooKeeper
-        from kazoo.retry import KazooRetry
-
         self.url = url
         """Includes the password."""
         self._changed = changed
         self._loop = asyncio.get_running_loop()
         self.acl = _acl(url)
-        self._client = KazooClient(
-            hosts=url.servers,
-            timeout=timeout,
-            handler=_handler(timeout / len(url.servers.split(",")), tls.zookeeper(os.environ)),
-            default_acl=self.acl,
-            auth_data=[("digest", login) for login in url.logins],
-            connection_retry=KazooRetry(**_RETRY_DELAYS),
-            logger=log,
-        )
+        self._client = new_client(url, timeout)
         self._client.add_listener(self._listen)
 
     def start(self) -> None:
@@ -164,7 +188,14 @@ class ZooKeeperSession:
     @property
     def id(self) -> int | None:
         """The id that ephemeral nodes name as their owner. None without a session."""
-        return self._client.client_id[0] if self._client.client_id else None
+        key = self.key
+        return key.id if key else None
+
+    @property
+    def key(self) -> SessionKey | None:
+        """None while there is no connection."""
+        client_id = self._client.client_id
+        return SessionKey(*client_id) if client_id and client_id[0] else None
 
     async def children(self, path: str, *, watch: bool = False) -> list[str]:
         """Return the names of the children. Raises NoNodeError."""

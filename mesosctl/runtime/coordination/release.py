@@ -1,0 +1,99 @@
+"""Ends the ZooKeeper session of a candidate that has died, so that the next one leads without waiting for the timeout.
+
+A candidate starts a shell and writes its session to it through a pipe. The kernel closes that pipe when the candidate
+has exited, and never while it only hangs. The shell then runs this module, which resumes the session and closes it.
+
+The session's password exists only in the memory of these processes. No unit or start script takes part, so it works
+however the candidate was started. If the shell is killed too, the session expires as usual.
+"""
+
+from __future__ import annotations
+
+import logging
+import signal
+import subprocess
+import sys
+from contextlib import suppress
+
+import msgspec
+
+from mesosctl.runtime.coordination.address import ZooKeeperUrl
+from mesosctl.runtime.coordination.session import SessionKey, new_client
+
+log = logging.getLogger(__name__)
+
+MODULE = "mesosctl.runtime.coordination.release"
+PATIENCE_SECONDS = 10
+"""For reaching ZooKeeper. systemd restarts the candidate only after that."""
+
+# A waiting shell costs neither memory nor time at the start. systemd sends it SIGTERM as soon as the candidate is gone.
+# `printf` is built in, so the line appears in no list of processes.
+_WAIT_THEN_RUN = """trap '' HUP INT TERM
+last=
+while read -r line; do last=$line; done
+[ -z "$last" ] || printf %s "$last" | "$@"
+"""
+
+
+class _Orphan(msgspec.Struct, frozen=True):
+    """What it takes to resume a session."""
+
+    url: ZooKeeperUrl
+    key: SessionKey
+
+
+class SessionReleaser:
+    """The candidate's side. Call `dismiss` once it has closed its session itself."""
+
+    def __init__(self, url: ZooKeeperUrl) -> None:
+        self._url = url
+        self._shell: subprocess.Popen[bytes] | None = None
+        self._key: SessionKey | None = None
+
+    def entrust(self, key: SessionKey) -> None:
+        """Have this session, and no earlier one, closed when this process has exited."""
+        try:
+            if self._shell is None or self._shell.poll() is not None:
+                self.dismiss()
+                self._shell = _start_shell()
+            if key != self._key:
+                assert self._shell.stdin
+                self._shell.stdin.write(msgspec.json.encode(_Orphan(self._url, key)) + b"\n")
+                self._key = key
+        except OSError as error:
+            log.warning("If this process dies, its successor must wait for the session timeout: %s", error)
+
+    def dismiss(self) -> None:
+        shell, self._shell, self._key = self._shell, None, None
+        if shell is not None:
+            with shell:  # closes the pipe, and waits
+                shell.kill()
+
+
+def _start_shell() -> subprocess.Popen[bytes]:
+    """Raises OSError."""
+    release = [sys.executable, "-I" if sys.flags.isolated else "-P", "-m", MODULE]
+    command = ["/bin/sh", "-c", _WAIT_THEN_RUN, "release-session", *release]
+    return subprocess.Popen(command, stdin=subprocess.PIPE, bufsize=0, start_new_session=True)
+
+
+def _release(orphan: _Orphan) -> str:
+    """Close the session, and say what happened. Waits for as long as ZooKeeper cannot be reached."""
+    client = new_client(orphan.url, PATIENCE_SECONDS, resume=orphan.key)
+    client.start_async().wait()
+    resumed = client.client_id
+    client.stop()
+    outcome = "was closed" if resumed and resumed[0] == orphan.key.id else "had already ended"
+    return f"The ZooKeeper session {orphan.key.id:#x} of the exited process {outcome}"
+
+
+def main() -> None:
+    signal.alarm(PATIENCE_SECONDS)
+    logging.disable()  # attempts to connect would only repeat what the candidate has logged
+    outcome = _release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan))
+    with suppress(OSError):  # the reader of the candidate's output may be gone
+        sys.stderr.write(f"{outcome}\n")
+
+
+if __name__ == "__main__":
+    main()
