@@ -140,6 +140,8 @@ class Registered(Message, frozen=True, tag="Registered"):
     master: MasterInfo = field(name="master")
     ping_seconds: float = field(name="ping_seconds")
     """The interval of pings. An agent that gets none for five times as long reconnects."""
+    cluster_size: int | None = field(name="cluster_size", default=None)
+    """How many agents would come to the next leader at once. None from releases before 0.4."""
 
 
 class Refused(Message, frozen=True, tag="Refused"):

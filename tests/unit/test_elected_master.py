@@ -16,6 +16,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import master_link
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.framework import scheduler as client
+from mesosctl.runtime.framework.backoff import Backoff
 from mesosctl.runtime.protocol.basics import Address, AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.recordio import frame
@@ -50,6 +51,58 @@ def test_a_scheduler(monkeypatch: pytest.MonkeyPatch) -> None:
         assert len(master.subscriptions) == 2
 
     play(scenario)
+
+
+def test_a_scheduler_does_not_wait_out_its_backoff_for_a_new_leader(monkeypatch: pytest.MonkeyPatch) -> None:
+    backs_off = asyncio.Event()
+
+    def for_an_hour(backoff: Backoff) -> float:
+        backs_off.set()
+        return 3600.0
+
+    async def scenario() -> None:
+        old, new = PlayedMaster((503, "No leader elected")), PlayedMaster([SUBSCRIBED])
+
+        async def detect(*_: object) -> AsyncIterator[MasterInfo]:
+            yield elected(int(old.address.partition(":")[2]))
+            await backs_off.wait()
+            yield elected(int(new.address.partition(":")[2]))
+            await asyncio.Event().wait()
+
+        monkeypatch.setattr(client, "detect", detect)
+        async with serving(old), serving(new), client.Scheduler("zk://zk1/mesos", INFO) as scheduler:
+            assert await anext(scheduler) == SUBSCRIBED.subscribed
+
+    monkeypatch.setattr(Backoff, "next", for_an_hour)
+    play(scenario)
+
+
+def test_a_scheduler_neither_subscribes_nor_calls_before_its_guard_lets_it() -> None:
+    async def scenario() -> None:
+        master = PlayedMaster([SUBSCRIBED])
+        asked, allowed = asyncio.Semaphore(0), asyncio.Semaphore(0)
+
+        async def guard() -> None:
+            asked.release()
+            await allowed.acquire()
+
+        async with serving(master), client.Scheduler(master.address, INFO, guard=guard) as scheduler:
+            await asked.acquire()
+            assert not master.subscriptions
+            allowed.release()
+            assert await anext(scheduler) == SUBSCRIBED.subscribed
+            reviving = asyncio.create_task(scheduler.revive())
+            await asked.acquire()
+            assert not master.calls
+            allowed.release()
+            assert await reviving
+
+    play(scenario)
+
+
+@pytest.mark.parametrize(("agents", "seconds"), [(1, 0.1), (500, 1.0), (1000, 2.0), (10_000, 2.0), (None, 2.0)])
+def test_agents_spread_their_first_attempts_by_the_size_of_the_cluster(agents: int | None, seconds: float) -> None:
+    assert master_link.spread(2.0, agents) == seconds
 
 
 class Agent:

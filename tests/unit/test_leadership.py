@@ -83,6 +83,7 @@ def run(
             return empty_response(200)
 
         paths = ("/state", "/flags", "/metrics/snapshot", "/metrics/prometheus", "/api/v1", "/redirect")
+        paths += (agent_protocol.PATH, "/api/v1/scheduler")
         app = application("/master", [web.route("*", path, answer) for path in paths])
         app.middlewares.append(leading.middleware())
         runner = await serve(app, "127.0.0.1", 0)
@@ -129,6 +130,21 @@ def test_detects_the_first_leader(monkeypatch: pytest.MonkeyPatch) -> None:
         storage.go.set()
         await turns()
         assert await ask("/state") == (200, None)
+
+    assert run(monkeypatch, scenario) == []
+
+
+def test_agents_and_schedulers_wait_for_an_elected_master_instead_of_backing_off(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def scenario(election: FakeElection, storage: SlowStorage, ask: Ask, leading: Leadership) -> None:
+        election.say(OWN)
+        waiting = asyncio.gather(ask(agent_protocol.PATH), ask("/master/api/v1/scheduler"))
+        for _ in range(3):
+            assert await ask("/state") == (503, None)
+        assert not waiting.done()
+        storage.go.set()
+        assert await waiting == [(200, None), (200, None)]
 
     assert run(monkeypatch, scenario) == []
 

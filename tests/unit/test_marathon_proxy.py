@@ -186,7 +186,36 @@ def test_a_leader_that_hangs_until_another_one_leads(method: str, expected: int)
     asyncio.run(inside())
 
 
-def test_a_leader_that_is_gone() -> None:
+def test_a_change_that_a_dead_leader_never_saw_goes_to_its_successor(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def test(ask: Ask, successor: str) -> None:
+        dead, send_on = f"127.0.0.1:{unused_port()}", Proxy._send_on
+        tried: list[str] = []
+
+        async def note(proxy: Proxy, request: web.Request, leader: str) -> web.StreamResponse:
+            tried.append(leader)
+            return await send_on(proxy, request, leader)
+
+        monkeypatch.setattr(Proxy, "_send_on", note)
+        monkeypatch.setattr(Follower, "leader", property(lambda _: successor if tried else dead))
+        status, _, body = await ask("POST", "/v2/apps", b"{}")
+        assert (status, body, tried) == (200, b"POST /v2/apps application/json {}", [dead, successor])
+
+    run(test)
+
+
+def test_a_leader_that_wakes_up_deposed_forwards_instead_of_answering(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Follower, "ready", property(lambda _: True, lambda *_: None), raising=False)
+    monkeypatch.setattr(Follower, "elected", False)
+
+    async def test(ask: Ask, _: str) -> None:
+        assert (await ask("GET", "/v2/apps"))[1].headers["X-Marathon-Leader"] == "http://leader"
+
+    run(test)
+
+
+def test_a_leader_that_is_gone(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("mesosctl.runtime.marathon.api.proxy.WAIT_SECONDS", 0.1)
+
     async def test(ask: Ask, _: str) -> None:
         status, _, body = await ask("GET", "/v2/apps")
         assert (status, body) == (502, b'{"message":"Connection to leader refused."}')

@@ -2,7 +2,8 @@
 
 The protocol is in `mesosctl.runtime.agent_protocol`. The wait before an attempt is random, up to a limit that doubles
 from `registration_backoff_factor` to a minute, so that not all agents come at once. The agent follows a new leader as
-soon as it is detected. While no leader is known, a working connection is kept: a deposed master closes it.
+soon as it is detected, and in a small cluster begins with a lower limit. While no leader is known, a working connection
+is kept: a deposed master closes it.
 """
 
 from __future__ import annotations
@@ -32,6 +33,10 @@ log = logging.getLogger(__name__)
 MAX_BACKOFF_SECONDS = 60.0
 REFUSED_BACKOFF = 4
 """The limit if no master listens, in units of `registration_backoff_factor`: then no master needs protection."""
+LARGE_CLUSTER = 1000
+"""From this many agents on, their first attempts at a new leader are spread over `registration_backoff_factor`."""
+LEAST_SPREAD = 0.05
+"""The part of that time that the smallest cluster uses. The leader itself may need as long to notice its election."""
 MISSED_PINGS = 5
 USUAL_PING_SECONDS = 15.0
 """Assumed until the master says how often it pings."""
@@ -54,6 +59,13 @@ class ConnectedAgent(Protocol):
 
 class AgentRefusedError(Exception):
     """The master refused this agent, which must stop."""
+
+
+def spread(backoff_factor: float, cluster_size: int | None) -> float:
+    """Return the longest wait before the first attempt at a new leader, in seconds."""
+    if cluster_size is None:
+        return backoff_factor
+    return backoff_factor * min(1.0, max(LEAST_SPREAD, cluster_size / LARGE_CLUSTER))
 
 
 class MasterLink:
@@ -84,6 +96,7 @@ class MasterLink:
         self._hostname: str | None = None
         """The master's, for its certificate."""
         self._backoff_factor = backoff_factor
+        self._cluster_size: int | None = None
         self._agent = agent
         self.recipients: dict[str, Callable[[agent_protocol.SchedulerMessage], None]] = {}
         """Parts of the agent that get messages of schedulers in place of an executor, by its id."""
@@ -135,7 +148,7 @@ class MasterLink:
         url = self._url = f"http://{endpoint(master)}{agent_protocol.PATH}"
         self._is_elected = bool(master.id)
         self._hostname = master.hostname
-        limit = self._backoff_factor
+        limit = spread(self._backoff_factor, self._cluster_size)
         while True:
             await asyncio.sleep(random.uniform(0, min(limit, MAX_BACKOFF_SECONDS)))
             if self._leaves:  # for good: after another registration it would get new tasks
@@ -226,7 +239,7 @@ class MasterLink:
                 message = _decoder.decode(record)
                 match message:
                     case agent_protocol.Registered():
-                        ping_seconds = message.ping_seconds
+                        ping_seconds, self._cluster_size = message.ping_seconds, message.cluster_size
                         admitted.set()
                         log.info("Registered as %s", message.agent_id.value)
                         self._agent.registered(message.agent_id, message.master)

@@ -1,12 +1,18 @@
-"""Follows a route of Marathon that waits for changes, on whichever of its hosts answers."""
+"""Follows a route of Marathon that waits for changes, on whichever of its hosts answers.
+
+A leader that hangs closes no connection, and cannot be told from a slow one. So while an answer is overdue, the other
+Marathons are asked who leads. They hold that question until there is a leader that answers.
+"""
 
 from __future__ import annotations
 
 import asyncio
 import logging
 import ssl
+from abc import ABC, abstractmethod
 from base64 import b64encode
 from collections.abc import Callable
+from contextlib import suppress
 from typing import NamedTuple, Protocol
 
 import aiohttp
@@ -15,6 +21,10 @@ import msgspec
 log = logging.getLogger(__name__)
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=2, sock_read=10)
+_LEADER = "X-Marathon-Leader"
+FIRST_ANSWER_SECONDS = 0.5
+NEXT_ANSWER_SECONDS = 5.5
+"""When an answer is overdue. Marathon gives the first one at once, and waits five seconds for a change after that."""
 
 
 class MarathonAccess(Protocol):
@@ -31,7 +41,14 @@ class MarathonConnection(NamedTuple):
     url: str
 
 
-class MarathonFollower:
+class _NewLeaderError(Exception):
+    """The Marathon at `url` reaches a new leader, while the one in use does not answer."""
+
+    def __init__(self, url: str) -> None:
+        self.url = url
+
+
+class MarathonFollower(ABC):
     def __init__(self, access: Callable[[], MarathonAccess], what: str, retry_seconds: float) -> None:
         self._access = access
         self._what = what
@@ -40,30 +57,96 @@ class MarathonFollower:
         """Why the last answer may be out of date."""
         self.connection: MarathonConnection | None = None
         """The one in use, while it is open."""
+        self._leader: str | None = None
+        """The Marathon that gave the last answer, directly or through another one."""
+        self._is_failing = False
 
     async def follow(self) -> None:
-        turn, digest = 0, ""
+        url = ""
         while True:
             access = self._access()
-            url = access.marathons[turn % len(access.marathons)]
-            login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
+            if url not in access.marathons:
+                url = access.marathons[0]
             try:
-                connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cadata=access.authorities or None))
-                async with aiohttp.ClientSession(connector=connector, headers=login, timeout=_TIMEOUT) as session:
-                    self.connection = MarathonConnection(session, url)
-                    try:
-                        while access is self._access():
-                            digest = await self._poll(session, url, digest)
-                    finally:
-                        self.connection = None
+                await self._follow_at(access, url)
+            except _NewLeaderError as new_leader:
+                log.info("Marathon at %s does not answer, and %s leads now", url, self._leader)
+                url = new_leader.url
             except (aiohttp.ClientError, OSError, msgspec.MsgspecError) as error:
-                reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
-                trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"
-                if digest or not turn:
-                    log.warning("%s; serving the last %s", trouble, self._what)
-                self.trouble, turn, digest = trouble, turn + 1, ""
+                self._failed(url, error)
+                url = access.marathons[(access.marathons.index(url) + 1) % len(access.marathons)]
                 await asyncio.sleep(self._retry_seconds)
 
+    @abstractmethod
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        """Wait for an answer that differs from the one with this digest ("": none yet), and return its digest."""
-        raise NotImplementedError
+        """Wait for an answer that differs from the one with this digest ("": none yet), and return its digest.
+
+        It is cancelled if there is a new leader meanwhile.
+        """
+
+    async def _follow_at(self, access: MarathonAccess, url: str) -> None:
+        """Follow one Marathon until the settings change."""
+        others = [other for other in access.marathons if other != url]
+        async with self._session(access) as session:
+            self.connection = MarathonConnection(session, url)
+            try:
+                digest = ""
+                while access is self._access():
+                    digest = await self._poll_while_it_leads(session, url, digest, others)
+                    self._is_failing = False
+            finally:
+                self.connection = None
+
+    async def _poll_while_it_leads(
+        self, session: aiohttp.ClientSession, url: str, digest: str, others: list[str]
+    ) -> str:
+        """Raises _NewLeaderError, and what `_poll` raises."""
+        patience = NEXT_ANSWER_SECONDS if digest else FIRST_ANSWER_SECONDS
+        poll = asyncio.create_task(self._poll(session, url, digest))
+        lookouts = {asyncio.create_task(self._new_leader(session, other, patience)): other for other in others}
+        tasks = [poll, *lookouts]
+        try:
+            ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        finally:
+            for task in tasks:
+                task.cancel()
+            await asyncio.gather(*tasks, return_exceptions=True)
+        if poll in ended:
+            return poll.result()
+        lookout = ended.pop()
+        self._leader = lookout.result()
+        raise _NewLeaderError(lookouts[lookout])
+
+    async def _new_leader(self, session: aiohttp.ClientSession, url: str, patience: float) -> str:
+        """After `patience` seconds, ask the Marathon at `url` until a new leader answers. Returns that leader."""
+        pause = patience
+        while True:
+            await asyncio.sleep(pause)
+            pause = self._retry_seconds
+            with suppress(aiohttp.ClientError, OSError):
+                async with session.get(f"{url}/v2/leader") as response:
+                    leader = response.headers.get(_LEADER)
+                if leader not in (None, self._leader):
+                    return leader
+                if response.status < 500:
+                    pause = NEXT_ANSWER_SECONDS  # the leader is only slow, and every host's questions would add to that
+
+    def _session(self, access: MarathonAccess) -> aiohttp.ClientSession:
+        login = {"Authorization": f"Basic {b64encode(access.login.encode()).decode()}"} if access.login else {}
+        connector = aiohttp.TCPConnector(ssl=ssl.create_default_context(cadata=access.authorities or None))
+        tracing = aiohttp.TraceConfig()
+        tracing.on_request_end.append(self._note_leader)
+        return aiohttp.ClientSession(connector=connector, headers=login, timeout=_TIMEOUT, trace_configs=[tracing])
+
+    async def _note_leader(
+        self, session: aiohttp.ClientSession, context: object, request: aiohttp.TraceRequestEndParams
+    ) -> None:
+        if not request.url.path.endswith("/v2/leader"):
+            self._leader = request.response.headers.get(_LEADER, self._leader)
+
+    def _failed(self, url: str, error: Exception) -> None:
+        reason = f"status {error.status}" if isinstance(error, aiohttp.ClientResponseError) else str(error)
+        self.trouble = f"cannot follow Marathon at {url}: {reason or 'no answer in time'}"
+        if not self._is_failing:
+            log.warning("%s; serving the last %s", self.trouble, self._what)
+        self._is_failing = True

@@ -17,6 +17,6 @@ class Backoff:
         self._limit = min(self._limit * 2, self._max_seconds)
         return seconds
 
-    def reset(self) -> None:
-        """Start again with the shortest wait, after a success."""
-        self._limit = self._first_seconds
+    def reset(self, first_seconds: float | None = None) -> None:
+        """Start again with the first limit, or this time with another one."""
+        self._limit = self._first_seconds if first_seconds is None else first_seconds

@@ -16,8 +16,8 @@ import asyncio
 import logging
 import ssl
 from collections import deque
-from collections.abc import Coroutine, Iterable, Sequence
-from contextlib import aclosing
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Sequence
+from contextlib import aclosing, suppress
 from typing import Any, Self
 
 import aiohttp
@@ -44,6 +44,8 @@ log = logging.getLogger(__name__)
 
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 15.0
+NEW_LEADER_RETRY_SECONDS = 0.05
+"""A new leader is asked at once, and may need a moment to notice its election."""
 
 _Type = Call.Type
 _PASSING = (aiohttp.ClientError, OSError, TimeoutError, ValueError)
@@ -58,7 +60,8 @@ class Scheduler:
     `master`: host:port, zk://… or file://…. Set `info.id` to continue as an existing framework. `credential` is used
     for HTTP basic authentication (its principal becomes that of `info`). With `tls`, masters are reached by HTTPS (a
     `Client` of `mesosctl.runtime.tls` has more settings). With `acknowledge`, an update is acknowledged when the next
-    event is requested.
+    event is requested. `guard` is awaited before every subscription and call: a scheduler that is elected among several
+    waits there unless it is certain to lead, because its subscription would displace its successor's.
     """
 
     def __init__(
@@ -70,6 +73,7 @@ class Scheduler:
         tls: ssl.SSLContext | Client | None = None,
         media_type: MediaType = MediaType.JSON,
         acknowledge: bool = True,
+        guard: Callable[[], Awaitable[object]] | None = None,
     ) -> None:
         if credential and info.principal is None:
             info = msgspec.structs.replace(info, principal=credential.principal)
@@ -78,13 +82,12 @@ class Scheduler:
         self._tls = Client(tls, by_address=False) if isinstance(tls, ssl.SSLContext) else tls
         self._media_type = media_type
         self._acknowledges = acknowledge
+        self._guard = guard
         self._session = Session(info, LoopClock(), self)
         self._backoff = Backoff(FIRST_RETRY_SECONDS, MAX_RETRY_SECONDS)
         self._connection: MasterConnection
-        self._leader: str | None = None
-        self._is_elected = False
-        """The leader is known from ZooKeeper."""
-        self._leader_known = asyncio.Event()
+        self._leader: MasterInfo | None = None
+        self._leader_changed = asyncio.Event()
         self._stream: asyncio.Task[None] | None = None
         self._reason = ""
         self._work: set[asyncio.Task[None]] = set()
@@ -156,6 +159,8 @@ class Scheduler:
         """Make any call except SUBSCRIBE; `framework_id` is filled in. Returns whether a master accepted it. Raises
         RefusedError."""
         call = msgspec.structs.replace(call, framework_id=self.framework_id)
+        if self._guard:
+            await self._guard()
         taken = True
         try:
             await self._connection.call(call)
@@ -264,28 +269,31 @@ class Scheduler:
 
     async def _stay_subscribed(self) -> None:
         while self._end is None:
-            await self._leader_known.wait()
-            assert self._leader is not None
+            self._leader_changed.clear()
+            if self._leader is None:
+                await self._leader_changed.wait()
+                continue
             self._subscriptions += 1
             self._reason = ""
             self._stream = self._spawn(self._subscribe(self._leader))
             await asyncio.wait({self._stream})
             self._lost(self._stream)
-            await asyncio.sleep(self._backoff.next())
+            await self._back_off()
+
+    async def _back_off(self) -> None:
+        """Wait before the next attempt, unless that goes to another master."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(self._backoff.next()):
+                await self._leader_changed.wait()
 
     async def _follow(self) -> None:
         """Follow the leader. Raises ValueError and OSError if `master` cannot be parsed."""
         async with aclosing(detect(self._master)) as leaders:
-            async for found in leaders:
-                leader = self._address(found) if found else None
-                if leader == self._leader:
-                    continue
+            async for leader in leaders:
                 self._leader = leader
-                self._is_elected = bool(found and found.id)
-                if leader:
-                    self._leader_known.set()
-                else:
-                    self._leader_known.clear()
+                self._leader_changed.set()
+                if leader and _is_elected(leader):
+                    self._backoff.reset(NEW_LEADER_RETRY_SECONDS)
                 self.reconnect("The leading master has changed" if leader else "No master leads")
 
     def _address(self, leader: MasterInfo) -> str:
@@ -294,9 +302,11 @@ class Scheduler:
         by_name = self._tls and not self._tls.by_address
         return address_text(leader.hostname, port) if by_name and leader.hostname else endpoint(leader)
 
-    async def _subscribe(self, master: str) -> None:
-        call = self._session.connecting()
-        async with aclosing(self._connection.subscribe(master, call, is_elected=self._is_elected)) as events:
+    async def _subscribe(self, leader: MasterInfo) -> None:
+        if self._guard:
+            await self._guard()
+        master, call = self._address(leader), self._session.connecting()
+        async with aclosing(self._connection.subscribe(master, call, is_elected=_is_elected(leader))) as events:
             async for event in events:
                 found = self._session.received(event)
                 if event.subscribed:
@@ -345,6 +355,11 @@ class Scheduler:
         self._work.add(task)
         task.add_done_callback(self._work.discard)
         return task
+
+
+def _is_elected(leader: MasterInfo) -> bool:
+    """Whether the leader is known from ZooKeeper, and not just an address."""
+    return bool(leader.id)
 
 
 def _filters(refuse_seconds: float | None) -> Filters | None:

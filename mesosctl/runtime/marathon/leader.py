@@ -21,6 +21,8 @@ from mesosctl.runtime.protocol.cluster import MasterInfo
 
 log = logging.getLogger(__name__)
 
+_DOUBT_SECONDS = 0.05
+
 
 class LostLeadershipError(Exception):
     """This Marathon does not lead any more."""
@@ -46,6 +48,16 @@ class MarathonLeadership:
     @property
     def elected(self) -> bool:
         return self.election is None or (self.election.leads and self.election.valid)
+
+    @property
+    def serves(self) -> bool:
+        """Whether this Marathon may answer for the cluster. One that was frozen is still `ready` when it wakes up."""
+        return self.ready and self.elected
+
+    async def certain(self) -> None:
+        """Wait while another Marathon may lead: until ZooKeeper confirms this one, or `hold` ends it."""
+        while not self.elected:
+            await asyncio.sleep(_DOUBT_SECONDS)
 
     @property
     def leader(self) -> str | None:

@@ -91,7 +91,14 @@ async def _lead(context: Context) -> None:
         prober = await stack.enter_async_context(Prober(flags.max_concurrent_marathon_health_checks))
         info = framework_info(flags, leadership.own, writer.archive.framework_id)
         master = flags.master.removeprefix("http://").rstrip("/")
-        scheduler = Scheduler(master, info, credential=credential(flags), tls=client(os.environ), acknowledge=False)
+        scheduler = Scheduler(
+            master,
+            info,
+            credential=credential(flags),
+            tls=client(os.environ),
+            acknowledge=False,
+            guard=leadership.certain,
+        )
         effects = Effects(scheduler, writer, context.bus, prober)
         keys = partial(read_keys, flags.secret_keys) if flags.secret_keys else None
         marathon = Marathon(options(flags), LoopClock(), effects, secrets=SecretStore(writer.archive.secrets, keys))

@@ -160,7 +160,10 @@ class Agents:
         self._state.tell(
             agent,
             agent_protocol.Registered(
-                AgentID(agent.id), self._state.options.info, self._state.options.agent_ping_timeout
+                AgentID(agent.id),
+                self._state.options.info,
+                self._state.options.agent_ping_timeout,
+                cluster_size=len(self._state.agents) + len(self._state.recovered),
             ),
         )
         if known is not None:

@@ -1,7 +1,8 @@
 """Makes this master the leader: it is elected, takes over the registry, and only then answers for the cluster.
 
-Until then requests go to the leader (307), or get 503 while there is none. A master that led and is deposed, or cannot
-know any more that it leads, stops at once: its service starts it again as a candidate like any other.
+Until then requests go to the leader (307), or get 503 while there is none. Agents and schedulers that come while it
+reads the registry wait for that, because they would back off after a refusal. A master that led and is deposed, or
+cannot know any more that it leads, stops at once: its service starts it again as a candidate like any other.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 from kazoo.exceptions import KazooException
 
+from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.coordination.detection import endpoint
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry import DeposedError, Storage
@@ -34,6 +36,7 @@ log = logging.getLogger(__name__)
 _LOCAL = ("/health", "/version", "/flags", "/metrics/", "/files/", "/logging/", "/system/routes")
 """The paths that every master answers itself, with or without the prefix."""
 _REDIRECT = ("/redirect", "/master/redirect")
+_AWAIT_RECOVERY = (agent_protocol.PATH, "/api/v1/scheduler")
 
 
 def abort(reason: str, status: int = 1) -> NoReturn:
@@ -49,8 +52,12 @@ class Leadership:
         self._master = master
         self._election = election
         self._is_mixed = is_mixed
-        self.is_ready = False
+        self._ready = asyncio.Event()
+
+    @property
+    def is_ready(self) -> bool:
         """Whether this master leads, and answers for the cluster."""
+        return self._ready.is_set()
 
     async def run(self, storage: Storage) -> None:
         """Wait to be elected, take over the registry, and lead. Never returns."""
@@ -68,8 +75,14 @@ class Leadership:
         except (DeposedError, OSError, ValueError, KazooException, msgspec.MsgspecError) as error:
             abort(f"Cannot recover the registry: {error!r}")
         self._master.start()
-        self.is_ready = True
+        self._ready.set()
         log.info("This master is now the leader")
+        try:
+            await self._hold()
+        finally:
+            self._ready.clear()
+
+    async def _hold(self) -> None:
         while self._election is not None:
             self.guard()
             await self._election.changed.wait()
@@ -89,8 +102,10 @@ class Leadership:
 
         @web.middleware
         async def gate(request: web.Request, handler: Handler) -> web.StreamResponse:
-            self.guard()
             path = route_path(request)
+            if self._leads and path.removeprefix("/master") in _AWAIT_RECOVERY:
+                await self._ready.wait()  # at most registry_fetch_timeout
+            self.guard()
             if self.is_ready or path.removeprefix("/master").startswith(_LOCAL):
                 return await handler(request)
             if path in _REDIRECT:

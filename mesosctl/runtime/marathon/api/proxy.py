@@ -8,6 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
+from functools import partial
 from typing import Self
 
 import aiohttp
@@ -40,6 +42,10 @@ _NEVER_ADDED = (hdrs.ACCEPT, hdrs.ACCEPT_ENCODING, hdrs.USER_AGENT)
 """Headers that the leader gets only if the client has sent them."""
 WAIT_SECONDS = 2.5
 POLL_SECONDS = 0.05
+
+
+class _LeaderAbsentError(Exception):
+    """The leader accepts no connection."""
 
 
 class Proxy:
@@ -85,15 +91,19 @@ class Proxy:
             path = route_path(request)
             own = path == "/" or path.startswith(_OWN)
             while True:
-                if not own and not leadership.ready:
+                if not own:
                     await self._settle()
-                if own or leadership.ready:
+                if own or leadership.serves:
                     response = await handler(request)
                     if leadership.ready and not response.prepared:
                         response.headers[LEADER] = f"{self._scheme}://{leadership.own}"
                     return response
+                leader = leadership.leader or ""
                 try:
-                    return await self._send_while_it_leads(request, leadership.leader or "")
+                    return await self._send_while_it_leads(request, leader)
+                except _LeaderAbsentError:  # it has not seen the request, which its successor can therefore get
+                    if not await _soon(partial(self._is_replaced, leader)):
+                        raise ApiError(502, "Connection to leader refused.") from None
                 except TimeoutError:
                     if request.method not in ("GET", "HEAD"):  # the old leader may have made the change
                         raise ApiError(504, "Connection to leader timed out.") from None
@@ -120,12 +130,11 @@ class Proxy:
     async def _settle(self) -> None:
         """Wait until this Marathon or another one leads. Raises ApiError."""
         leadership = self._leadership
-        left = WAIT_SECONDS
-        while not leadership.ready and leadership.leader in (None, leadership.own):
-            if left <= 0:
-                raise ApiError(503, "Could not determine the current leader")
-            await asyncio.sleep(POLL_SECONDS)
-            left -= POLL_SECONDS
+        if not await _soon(lambda: leadership.serves or leadership.leader not in (None, leadership.own)):
+            raise ApiError(503, "Could not determine the current leader")
+
+    def _is_replaced(self, leader: str) -> bool:
+        return self._leadership.leader != leader
 
     async def _send_on(self, request: web.Request, leader: str) -> web.StreamResponse:
         if route_path(request) == EVENTS:
@@ -159,7 +168,7 @@ class Proxy:
         except aiohttp.ServerTimeoutError:
             raise ApiError(504, "Connection to leader timed out.") from None
         except aiohttp.ClientConnectorError:
-            raise ApiError(502, "Connection to leader refused.") from None
+            raise _LeaderAbsentError from None
         except (aiohttp.ClientError, OSError) as error:
             log.warning("Cannot forward a request to the leader %s: %s", leader, error)
             self._agreed = None
@@ -167,20 +176,20 @@ class Proxy:
             raise ApiError(502, "Failed to successfully establish a connection to the leader.") from None
 
     async def _agree(self, leader: str) -> Client | None:
-        """The TLS settings for requests to the leader. Raises ApiError if it is away."""
+        """The TLS settings for requests to the leader. Raises _LeaderAbsentError."""
         if self._agreed is None or self._agreed[0] != leader:
             try:
                 self._agreed = leader, await self._tls.settings(*_host_and_port(leader))
             except OSError:
-                raise ApiError(502, "Connection to leader refused.") from None
+                raise _LeaderAbsentError from None
         return self._agreed[1]
 
     async def _scheme_of(self, leader: str, request: web.Request) -> str:
-        """The scheme by which a client that is sent to the leader can ask it. Raises ApiError if it is away."""
+        """The scheme by which a client that is sent to the leader can ask it. Raises _LeaderAbsentError."""
         try:
             return await scheme_of(*_host_and_port(leader), secure=request.secure)
         except OSError:
-            raise ApiError(502, "Connection to leader refused.") from None
+            raise _LeaderAbsentError from None
 
     async def _copy(self, request: web.Request, answer: aiohttp.ClientResponse) -> web.Response:
         body = await answer.read()
@@ -193,6 +202,17 @@ class Proxy:
             response.headers[hdrs.CONTENT_LENGTH] = answer.headers[hdrs.CONTENT_LENGTH]
         response.headers.add(VIA, self._via)
         return response
+
+
+async def _soon(condition: Callable[[], bool]) -> bool:
+    """Wait until the condition holds, for as long as a change of leader usually takes. Returns whether it does."""
+    left = WAIT_SECONDS
+    while not condition():
+        if left <= 0:
+            return False
+        await asyncio.sleep(POLL_SECONDS)
+        left -= POLL_SECONDS
+    return True
 
 
 def _host_and_port(address: str) -> tuple[str, int]:
