@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from mesosctl.runtime import agent_protocol, needed_images
+from mesosctl.runtime.agent import stranded_data
 from mesosctl.runtime.agent.adopted import AdoptedProcesses
 from mesosctl.runtime.agent.containerizer.base import Containerizer, LaunchError
 from mesosctl.runtime.agent.containerizer.isolation import isolators
@@ -278,6 +279,8 @@ class Containers:
             await prepare_accounts(prefix, users, volume_paths(self._flags.work_dir, executor.resources()))
         _create_sandbox(executor)
         has_volumes = any(map(is_volume, executor.resources()))
+        if has_volumes:
+            await asyncio.to_thread(stranded_data.deliver, self._flags.work_dir, list(executor.resources()))
         if has_volumes and executor.user and not in_docker(executor.info.container):
             ids = [ids_of(user) for user in users if user]
             await asyncio.to_thread(give_volumes, self._flags.work_dir, executor.resources(), ids)

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent import host
+from mesosctl.runtime.agent import host, stranded_data
 from mesosctl.runtime.agent.containers import Containers
 from mesosctl.runtime.agent.core import Agent, Settings
 from mesosctl.runtime.agent.drivers.receiver import ExecutorDrivers
@@ -155,6 +155,7 @@ async def run(flags: AgentFlags) -> None:
     try:
         found = await asyncio.to_thread(_take_over, flags, info, reserve, volumes)
         volumes.recover(found.resources)
+        await asyncio.to_thread(stranded_data.rescue, flags.work_dir, found)
         _recover(flags, agent, nested, found)
         recovered["slave/recovery_errors"] = float(found.errors)
         if flags.recover != CLEANUP:

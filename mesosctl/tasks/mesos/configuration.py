@@ -53,7 +53,7 @@ PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent"}
 MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
 DISK_ENTRIES = ("volumes/roles/", "volumes/trash/")
 AGENT_ENTRIES: tuple[str, ...] = (
-    *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*"),
+    *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*", "volumes/rescued/"),
     *DISK_ENTRIES,
     "provisioner/containers/",
 )

@@ -1,0 +1,165 @@
+"""Rescues the data that Docker tasks of releases before 0.3 keep in their sandbox, instead of their persistent volume.
+
+Those agents resolved the `hostPath` of a volume in the sandbox. The next task would start on the empty volume, and the
+sandbox would be collected as garbage. So a starting agent renames that directory, first out of the sandbox and then
+over the volume. A running container does not notice: its mount follows the directory. If the volume is on another file
+system, the data wait in `volumes/rescued` and are copied before its next task starts.
+"""
+
+from __future__ import annotations
+
+import errno
+import logging
+import os
+import shutil
+import stat
+import subprocess
+import threading
+from collections.abc import Iterable, Iterator
+from pathlib import Path, PurePosixPath
+from typing import NamedTuple
+
+from mesosctl.runtime.agent.recovery import RecoveredState
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredTask
+from mesosctl.runtime.agent.volumes import is_volume, persistence_id, volume_key, volume_path
+from mesosctl.runtime.container_info import in_docker
+from mesosctl.runtime.protocol.resources import Resource
+
+log = logging.getLogger(__name__)
+
+RESCUED = Path("volumes", "rescued")
+_COPYING = "copying"
+"""Marks a volume whose content is an unfinished copy, and may be overwritten."""
+_copy_lock = threading.Lock()
+"""A launch that has timed out leaves its copy running."""
+
+
+class _LastUse(NamedTuple):
+    volume: Resource
+    task: RecoveredTask
+    sandbox: str
+
+
+def rescue(work_dir: str, state: RecoveredState) -> None:
+    """Move what the last task of each volume has stranded. Never raises: the agent must start."""
+    for use in _last_uses(state):
+        try:
+            if directory := _stranded(use):
+                _take_out(work_dir, use.volume, directory)
+            _rename_over(work_dir, use.volume)
+        except OSError as error:
+            log.error("Cannot rescue the data of %s from %s: %s", persistence_id(use.volume), use.sandbox, error)
+
+
+def deliver(work_dir: str, resources: Iterable[Resource]) -> None:
+    """Fill these volumes with their rescued data, if any wait. No task may be using those. Raises OSError."""
+    for volume in filter(is_volume, resources):
+        if not _is_directory(_waiting_data(work_dir, volume)):
+            continue
+        with _copy_lock:
+            if not _rename_over(work_dir, volume):
+                _copy(work_dir, volume)
+
+
+def _last_uses(state: RecoveredState) -> Iterable[_LastUse]:
+    existing = set(map(volume_key, filter(is_volume, state.resources)))
+    runs = sorted(
+        (run for framework in state.frameworks for run in framework.runs), key=lambda run: run.run.launched_at
+    )
+    uses = (
+        _LastUse(volume, task, run.run.directory)
+        for run in runs
+        for task in run.tasks
+        for volume in filter(is_volume, task.info.resources)
+    )
+    return {volume_key(use.volume): use for use in uses if volume_key(use.volume) in existing}.values()
+
+
+def _stranded(use: _LastUse) -> Path | None:
+    """The directory of the sandbox that the task has written to, believing it to be the volume."""
+    container, disk = use.task.info.container, use.volume.disk
+    if not (container and in_docker(container) and disk and disk.volume and use.task.statuses):
+        return None
+    name = PurePosixPath(disk.volume.container_path)
+    mounted = (PurePosixPath(volume.host_path) for volume in container.volumes if volume.host_path)
+    if name.is_absolute() or len(name.parts) != 1 or name.name == "..":
+        return None
+    directory = Path(use.sandbox, name)
+    if not (any(path.is_relative_to(name) for path in mounted) and _is_directory(directory) and os.listdir(directory)):
+        return None
+    # Since 0.3 the volume hides this directory from the task, and only the fetcher can have put something there.
+    started = use.task.statuses[0].timestamp or 0.0
+    return directory if any(changed > started for changed in _times_of_change(directory)) else None
+
+
+def _times_of_change(directory: Path) -> Iterator[float]:
+    """An archive can set any mtime, and a change of the owner sets the ctime. Only writing sets both."""
+    for folder, _, files in os.walk(directory):
+        for path in (folder, *(os.path.join(folder, file) for file in files)):
+            try:
+                status = os.lstat(path)
+            except FileNotFoundError:
+                continue  # the task is running
+            yield min(status.st_mtime, status.st_ctime)
+
+
+def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
+    if not _is_empty(volume_path(work_dir, volume)):
+        log.error("The volume %s is not empty, so its task's other data stay in %s", persistence_id(volume), directory)
+        return
+    data = _waiting_data(work_dir, volume)
+    Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
+    data.parent.mkdir(exist_ok=True)
+    directory.rename(data)
+    if not _is_directory(data):  # the task has just put a link in its place, which must not become the volume
+        data.unlink()
+        return
+    log.warning("Rescued the data of the volume %s from the sandbox %s", persistence_id(volume), directory)
+
+
+def _rename_over(work_dir: str, volume: Resource) -> bool:
+    """Returns False if data are waiting that have to be copied."""
+    data = _waiting_data(work_dir, volume)
+    if not _is_directory(data):
+        return True
+    if data.with_name(_COPYING).exists():
+        return False
+    try:
+        data.rename(volume_path(work_dir, volume))
+    except OSError as error:
+        if error.errno not in (errno.EXDEV, errno.EBUSY):
+            raise
+        log.warning("The data in %s will be copied to their volume before its next task starts", data)
+        return False
+    data.parent.rmdir()
+    return True
+
+
+def _copy(work_dir: str, volume: Resource) -> None:
+    data, target = _waiting_data(work_dir, volume), volume_path(work_dir, volume)
+    mark = data.with_name(_COPYING)
+    if not (mark.exists() or _is_empty(target)):
+        raise OSError(f"the volume {target} is not empty, but {data} has its rescued data; remove one of them")
+    mark.touch()
+    for command in (["cp", "--archive", f"{data}/.", str(target)], ["sync", "--file-system", str(target)]):
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        if done.returncode:
+            raise OSError(f"cannot copy the rescued data in {data} to their volume: {done.stderr.strip()}")
+    data.rename(data.with_name("copied"))  # a half-deleted directory must never be copied again
+    shutil.rmtree(data.parent)
+
+
+def _waiting_data(work_dir: str, volume: Resource) -> Path:
+    return Path(work_dir, RESCUED, persistence_id(volume).replace("/", " "), "data")
+
+
+def _is_directory(path: Path) -> bool:
+    """Not a link to one."""
+    try:
+        return stat.S_ISDIR(path.lstat().st_mode)
+    except OSError:
+        return False
+
+
+def _is_empty(volume: Path) -> bool:
+    return not set(os.listdir(volume)) - {"lost+found"}
