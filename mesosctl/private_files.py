@@ -9,6 +9,7 @@ import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from typing import BinaryIO
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model.state import ClusterState
@@ -47,11 +48,18 @@ def keep_copy(path: Path, suffix: str) -> None:
 
 def write_private(path: Path, content: str | bytes) -> None:
     """Replace the content of a file (0600), by rename. Raises OSError."""
+    with replacing_private(path) as file:
+        file.write(content.encode() if isinstance(content, str) else content)
+
+
+@contextmanager
+def replacing_private(path: Path) -> Iterator[BinaryIO]:
+    """A new file (0600) that takes the place of `path` if the block succeeds. Raises OSError."""
     temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     try:
         with os.fdopen(descriptor, "wb") as file:
-            file.write(content.encode() if isinstance(content, str) else content)
+            yield file
             file.flush()
             os.fsync(file.fileno())
         temporary.replace(path)

@@ -101,6 +101,9 @@ dry_run_option = click.option(
     "-n", "--dry-run", is_flag=True, help="Only show what would change; exits with 2 if anything would."
 )
 yes_option = click.option("-y", "--yes", is_flag=True, help="Do not ask for confirmation.")
+no_stop_option = click.option(
+    "--no-stop", is_flag=True, help="Read volumes while their tasks run. The copy may be inconsistent."
+)
 
 
 @frozen(kw_only=True)
@@ -266,6 +269,15 @@ def agree(question: str, yes: bool) -> None:
     if not sys.stdin.isatty():
         raise UsageError("confirmation needed, but standard input is not a terminal", fix="add --yes")
     confirm(question)
+
+
+def treat_termination_as_interrupt() -> None:
+    """So that a cancelled CI job or a closed terminal ends the command as orderly as Ctrl-C does."""
+    import signal
+
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) is signal.SIG_DFL:  # not under nohup
+            signal.signal(number, signal.default_int_handler)
 
 
 def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:

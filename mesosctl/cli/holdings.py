@@ -71,13 +71,15 @@ def described(volume: StoredVolume) -> str:
 
 
 def used(volume: StoredVolume) -> str:
+    return "?" if volume.used_bytes is None else byte_size(volume.used_bytes)
+
+
+def byte_size(count: int) -> str:
     """In the units of Mesos, which are powers of 1024."""
-    if volume.used_bytes is None:
-        return "?"
     for unit, size in (("TB", 2**40), ("GB", 2**30), ("MB", 2**20)):
-        if volume.used_bytes >= size:
-            return f"{volume.used_bytes / size:.1f} {unit}"
-    return f"{-(-volume.used_bytes // 1024)} kB"
+        if count >= size:
+            return f"{count / size:.1f} {unit}"
+    return f"{-(-count // 1024)} kB"
 
 
 def span(seconds: float) -> str:
@@ -99,6 +101,7 @@ def volume_document(volume: StoredVolume) -> dict[str, object]:
         "path": volume.path,
         "reserved_bytes": round(volume.megabytes * 2**20) or None,
         "used_bytes": volume.used_bytes,
+        "over_size": volume.is_over_size,
         "since": _moment(volume.since),
         "expires": _moment(volume.expires),
         "claim": volume.claim or None,

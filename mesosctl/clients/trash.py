@@ -43,6 +43,11 @@ class StoredVolume(Volume):
     used_by: tuple[str, ...] = ()
     """The executors that hold it."""
 
+    @property
+    def is_over_size(self) -> bool:
+        """Whether it is known to hold more than is reserved for it."""
+        return bool(self.megabytes and self.used_bytes and self.used_bytes > self.megabytes * 2**20)
+
 
 @dataclass(frozen=True, slots=True)
 class Holdings:

@@ -10,7 +10,7 @@ from __future__ import annotations
 import shlex
 import time
 from collections.abc import Callable, Generator, Iterable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 
 from mesosctl.clients.trash import Inbox, StoredVolume
@@ -63,6 +63,14 @@ FLUSH = "sync -f .\n"
 class Filled:
     disarmed: int = 0
     """How many devices were left out, and files lost their set-user-ID or set-group-ID bit."""
+
+
+Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
+"""Shows a transfer with a title and an expected size. The function that it gives takes the number of bytes so far."""
+
+
+def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callable[[int], None]]:
+    return nullcontext(lambda size: None)
 
 
 def await_volume(context: Context, persistence_id: str, host: str = "") -> StoredVolume:

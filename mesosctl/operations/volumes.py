@@ -46,7 +46,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return ()  # the agent checks and changes a volume in one step
 
     def plan(self, context: Context) -> VolumeRestoration:
-        holdings = _holdings(context)
+        holdings = measured_holdings(context)
         entry = self._entry(holdings)
         live = [volume for agent in holdings for volume in agent.volumes]
         named = [volume for volume in live if volume.id == (self.to or entry.id)]
@@ -82,7 +82,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings], constraint: str) -> VolumeRestoration:
         """Marathon's persistence ids are `APP#NAME#UUID`. Of another framework, the same id is expected again."""
         if entry.app and app and "#" not in app:
-            claim = f"{app.strip('/').replace('/', '_')}#{_volume_name(entry)}#"
+            claim = f"{app.strip('/').replace('/', '_')}#{volume_name(entry)}#"
         elif self.to:
             raise RefusedError(
                 f"no agent has a volume of {self.to}", fix="mesosctl volume list -o json shows their ids"
@@ -103,7 +103,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
 
     def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume], cluster: Cluster) -> StoredVolume:
         """Choose among the volumes of the app: the one with the entry's name, on the entry's disk."""
-        namesakes = [each for each in candidates if _volume_name(each) == _volume_name(entry)] or candidates
+        namesakes = [each for each in candidates if volume_name(each) == volume_name(entry)] or candidates
         nearby = [each for each in namesakes if (each.host, each.disk) == (entry.host, entry.disk)]
         if len(nearby) > 1:
             raise RefusedError(
@@ -127,10 +127,11 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         consent = "add --replace; its current data will then go to the trash"
         if volume.used_by:
             stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"
+            also = f"\n  It is not empty, so also {consent}" if lacks_consent else ""
             raise RefusedError(
                 f"the volume of {owner} is in use by {', '.join(volume.used_by)}",
                 where=volume.host,
-                fix=f"stop it first: {stop}" + f"\n  It is not empty, so also {consent}" * lacks_consent,
+                fix=f"stop it first: {stop}{also}",
             )
         if lacks_consent:
             raise RefusedError(f"the volume of {owner} is not empty", where=volume.host, fix=consent)
@@ -151,7 +152,7 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
         return ()
 
     def plan(self, context: Context) -> PurgePlan:
-        holdings = _holdings(context)
+        holdings = measured_holdings(context)
         if self.names:
             entries = list(dict.fromkeys(each for name in self.names for each in entries_named(name, holdings)))
         else:
@@ -186,7 +187,8 @@ def _constraint(cluster: Cluster, entry: StoredVolume) -> str:
     return f'"constraints": [["hostname", "IS", "{agent_flags(cluster, cluster.host(entry.host))["hostname"]}"]]'
 
 
-def _holdings(context: Context) -> list[Holdings]:
+def measured_holdings(context: Context) -> list[Holdings]:
+    """What the selected agents hold."""
     with context.apis() as apis:
         return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)
 
@@ -202,5 +204,6 @@ def require_reports(holdings: Sequence[Holdings]) -> None:
         )
 
 
-def _volume_name(volume: StoredVolume) -> str:
+def volume_name(volume: StoredVolume) -> str:
+    """What tells the volumes of one instance apart."""
     return volume.id.partition("#")[2].rpartition("#")[0] if volume.app else volume.container_path

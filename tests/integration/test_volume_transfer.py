@@ -2,21 +2,28 @@
 
 from __future__ import annotations
 
+import hashlib
 import io
+import json
 import os
+import signal
 import stat
+import subprocess
+import sys
 import tarfile
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 import pytest
 import yaml
 
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.limit import Limit
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inventory.load import load_inventory
+from mesosctl.operations import volume_file
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.volume_data import copy_volume, fill_volume
 from tests.integration.marathon import Marathon, alone, site
@@ -37,6 +44,24 @@ class Store:
     def volumes(self, app: str) -> list[StoredVolume]:
         with self.context.apis() as apis:
             return [volume for volume in apis.trash().holdings()[0].volumes if volume.app == app]
+
+    def start(self, line: str, **streams: Any) -> subprocess.Popen[bytes]:
+        command = [sys.executable, "-m", "mesosctl", "volume", *line.split(), "-i", str(self.inventory)]
+        return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, **streams)
+
+    def run(self, line: str, code: ExitCode = ExitCode.OK, stdin: bytes = b"") -> Any:
+        process = self.start(f"{line} -o json", stdin=subprocess.PIPE)
+        output, errors = process.communicate(stdin, timeout=120)
+        assert process.returncode == code, errors.decode()
+        return json.loads(output)
+
+    def deploy(self, app: str, **fields: Any) -> None:
+        self.marathon.change("POST", "/v2/apps", {**DATABASE, "id": app, **fields})
+        self.marathon.until_deployed()
+
+    def task(self, app: str) -> str:
+        """Wait until the app runs."""
+        return str(self.marathon.until(lambda: self.marathon.running(app))[0]["id"])
 
     def trash(self) -> list[Path]:
         with self.context.apis() as apis:
@@ -63,8 +88,7 @@ def store(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Store]:
             cluster = load_inventory(inventory)
             limit = Limit(hosts=cluster.hosts, stages=None)
             store = Store(marathon, inventory, Context(cluster=cluster, limit=limit, ledger=Ledger(writable=True)))
-            marathon.change("POST", "/v2/apps", {**DATABASE, "id": "/idle", "instances": 2})
-            marathon.until_deployed()
+            store.deploy("/idle", instances=2)
             marathon.change("PUT", "/v2/apps/idle", {"instances": 0})
             marathon.until(lambda: not any(volume.used_by for volume in store.volumes("/idle")))
             yield store
@@ -146,3 +170,56 @@ def test_an_untrusted_stream_creates_no_device_and_no_privileged_program(store: 
     assert fill_volume(store.context, volume, [stream]).disarmed == 2
     modes = {path.name: stat.S_IMODE(path.stat().st_mode) for path in Path(volume.path).iterdir()}
     assert modes == {"program": 0o755}
+
+
+def test_an_export_fills_an_app_that_has_never_run(store: Store, tmp_path: Path) -> None:
+    file = tmp_path / "db.tar"
+    store.deploy("/db")
+    task, (volume,) = store.task("/db"), store.volumes("/db")
+    store.marathon.until(Path(volume.path, "seen").exists)
+    plant(Path(volume.path))
+    before = described(Path(volume.path))
+    exported = store.run(f"export /db {file} -y")
+    assert exported["sha256"] == hashlib.sha256(file.read_bytes()).hexdigest()
+    assert store.task("/db") != task
+    listing = subprocess.run(["tar", "-tf", file], capture_output=True, check=True)
+    assert (b"./rows" in listing.stdout, listing.stderr) == (True, b"")
+
+    store.deploy("/copy", instances=0)
+    assert store.run(f"import /copy {file} -y")["verified"]
+    assert described(Path(store.volumes("/copy")[0].path)) == before
+    assert not store.marathon.running("/copy")
+    store.marathon.change("PUT", "/v2/apps/copy", {"instances": 1})
+    tasks = [task, store.task("/copy")]
+    store.marathon.until(lambda: Path(store.volumes("/copy")[0].path, "seen").read_text().split() == tasks)
+
+
+def test_an_import_that_is_cut_off_changes_nothing_and_the_app_runs_again(store: Store) -> None:
+    store.deploy("/cut")
+    task, (volume,) = store.task("/cut"), store.volumes("/cut")
+    truncated = volume_file.HEADER + tar_of(member("half"))
+    assert "truncated" in store.run("import /cut - -y", ExitCode.FAILED, truncated)["error"]["message"]
+    assert store.task("/cut") != task
+    assert not Path(volume.path, "half").exists()
+
+
+@pytest.mark.parametrize(
+    ("end", "code"),
+    [("pipe", ExitCode.FAILED), ("SIGINT", ExitCode.INTERRUPTED), pytest.param("SIGTERM", 130, marks=pytest.mark.slow)],
+)
+def test_the_app_runs_again_however_an_export_ends(store: Store, end: str, code: ExitCode) -> None:
+    app = f"/{end.lower()}"
+    store.deploy(app)
+    task = store.task(app)
+    Path(store.volumes(app)[0].path, "rows").write_bytes(bytes(2**21))  # more than a pipe holds
+    with store.start(f"export {app} - -y", preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as export:
+        assert export.stdout.read(len(volume_file.HEADER)) == volume_file.HEADER
+        assert not store.marathon.running(app)
+        if end == "pipe":
+            export.stdout.close()
+        else:
+            export.send_signal(signal.Signals[end])
+            export.stdout.read()
+        assert export.wait(120) == code, export.stderr.read()
+    assert not any(instance["heldFor"] for instance in store.marathon.get("/v2/volumes").json["instances"])
+    assert store.task(app) != task

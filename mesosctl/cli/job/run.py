@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-import signal
 from contextlib import nullcontext, suppress
 from functools import partial
 
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.cli.common import dry_run_option
+from mesosctl.cli.common import dry_run_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
 from mesosctl.cli.output.operation import perform
@@ -57,18 +56,11 @@ def run(
         raise UsageError("--no-wait works only with a stored job", fix="store it with `mesosctl job apply`")
     job = job_id(id) if id else OneOffTask(cmd=cmd, image=image, cpus=cpus or _CPUS, mem=mem or _MEM)
     operation, view = RunJob(job=job, write=write_output, wait=wait), RunJobView(quiet=quiet)
-    _treat_termination_as_interrupt()
+    treat_termination_as_interrupt()
     code = perform(operation, view, connection, dry_run=dry_run, quiet=quiet)
     if view.failed:
         raise click.exceptions.Exit(view.failed.exit_code or ExitCode.FAILED)
     return code
-
-
-def _treat_termination_as_interrupt() -> None:
-    """So that a cancelled CI job or a closed terminal stops the run too."""
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(number) is signal.SIG_DFL:  # not under nohup
-            signal.signal(number, signal.default_int_handler)
 
 
 @click.command(short_help="Show the output of a job's last run, or of another one.")

@@ -1,0 +1,46 @@
+"""Shows the progress of a volume that is read or filled."""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+
+import click
+
+from mesosctl.cli.holdings import byte_size
+from mesosctl.text import printable
+
+REDRAW_SECONDS = 0.2
+LINE_SECONDS = 10.0
+"""Between lines if standard error is not a terminal."""
+START_OVER = "\r\x1b[K"
+
+
+@contextmanager
+def meter(title: str, expected: int | None) -> Iterator[Callable[[int], None]]:
+    """A `volume_data.Meter` on standard error. In a terminal it is one line, which is drawn in place."""
+    is_terminal = sys.stderr.isatty()
+    began = shown = time.monotonic()
+
+    def show(size: int) -> None:
+        nonlocal shown
+        now = time.monotonic()
+        if now - shown < (REDRAW_SECONDS if is_terminal else LINE_SECONDS):
+            return
+        shown = now
+        total = f" of about {byte_size(expected)}" if expected else ""
+        line = printable(f"  {title}: {byte_size(size)}{total}, {byte_size(round(size / (now - began)))}/s")
+        _write(START_OVER + line if is_terminal else f"{line}\n")
+
+    try:
+        yield show
+    finally:
+        if is_terminal:
+            _write(START_OVER)
+
+
+def _write(text: str) -> None:
+    with suppress(OSError):  # nobody is watching, which is no reason to stop
+        click.echo(text, nl=False, err=True)
