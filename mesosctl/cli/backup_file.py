@@ -16,7 +16,7 @@ from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.model import Secret
 
 if TYPE_CHECKING:
-    from mesosctl.operations.backup.contents import Contents
+    from mesosctl.operations.backup.contents import Contents, SavedVolume
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 SHORTEST = 8
@@ -43,28 +43,53 @@ def new_passphrase(reference: str | None) -> Secret:
     return found
 
 
-def opened(file: Path, reference: str | None) -> Contents:
-    """Open a backup file. Raises RefusedError and UsageError."""
+def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
+    """Open a backup file. Returns its passphrase too. Raises RefusedError and UsageError."""
     from mesosctl.operations.backup import contents, sealed
 
     data = sealed.read(file)
-    found = contents.read(data, _passphrase(reference, twice=False), file)
+    passphrase = _passphrase(reference, twice=False)
+    found = contents.read(data, passphrase, file)
     _note(file, found)
-    return found
+    return found, passphrase
 
 
 def _note(file: Path, found: Contents) -> None:
     """Put the names of what a backup holds into the command's document."""
     made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(found.made))
-    held = {"cluster": found.cluster, "made": made, "by": found.by, "files": [*found.files], "state": [*found.state]}
+    held: dict[str, object] = {
+        "cluster": found.cluster,
+        "made": made,
+        "by": found.by,
+        "files": [*found.files],
+        "state": [*found.state],
+    }
     if found.data:
         from mesosctl.operations.backup import trees
+        from mesosctl.operations.backup.instances import omitted
 
+        held["jobs"] = trees.jobs(found.data)
+        held["volumes"] = [saved_document(volume) for volume in found.volumes]
+        held["omitted_volumes"] = [
+            {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
+            for volume in omitted(found)
+        ]
         held["apps"] = sorted(trees.apps(found.data))
         held["settings"] = list(trees.settings(found.data))
         held["znodes"] = list(trees.names(found.data))
         held["omitted_znodes"] = list(found.data.foreign)
     outcome.note(cluster=found.cluster, file=str(file), contents=held)
+
+
+def saved_document(volume: SavedVolume) -> dict[str, object]:
+    return {
+        "app": volume.app,
+        "host": volume.host,
+        "id": volume.id,
+        "container_path": volume.path,
+        "used_bytes": volume.used_bytes,
+        "consistent": not volume.is_live,
+    }
 
 
 def check_target(file: Path) -> str:
@@ -91,19 +116,31 @@ def save(
     file: Path, found: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
 ) -> ExitCode:
     """Show what a backup file will hold, and write it; ask first if that replaces one. `after` is the next step."""
-    from mesosctl.operations.backup import contents, control_machine
+    from mesosctl.operations.backup import contents
 
+    replaces = announce(file, found, held)
+    if dry_run:
+        return ExitCode.CHANGES_PENDING
+    if replaces:
+        agree("Replace it?", yes)
+    return finish(file, found, contents.write(file, found, new_passphrase(passphrase)), after)
+
+
+def announce(file: Path, found: Contents, held: Iterable[str]) -> bool:
+    """Show what a backup file will hold. Returns whether it will replace one."""
     replaces = check_target(file)
     _note(file, found)
     outcome.note(replaces=bool(replaces), bytes=None)
     show(f"{file} will contain, from {found.cluster}:", held)
     if replaces:
         click.echo(replaces)
-    if dry_run:
-        return ExitCode.CHANGES_PENDING
-    if replaces:
-        agree("Replace it?", yes)
-    written = contents.write(file, found, new_passphrase(passphrase))
+    return bool(replaces)
+
+
+def finish(file: Path, found: Contents, written: int, after: str) -> ExitCode:
+    """Record and report that a backup file of this size has been written."""
+    from mesosctl.operations.backup import control_machine
+
     control_machine.remember(found)
     outcome.note(bytes=written)
     click.echo(f"Wrote {file} ({size(written)}). {after}")

@@ -72,7 +72,7 @@ def import_(
     """
     from mesosctl.operations.backup import control_machine
 
-    found = opened(file, passphrase)
+    found, _ = opened(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
     try:
         with nullcontext() if dry_run else control_machine.locked(found.cluster):

@@ -1,11 +1,13 @@
-"""`restore`: puts the apps and settings of a backup into a cluster."""
+"""`restore`: puts the apps, settings and volumes of a backup into a cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 
+from mesosctl.clients.errors import Unavailable
+from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
@@ -14,15 +16,17 @@ from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations import losses, services
 from mesosctl.operations.apps.restored import await_tasks
-from mesosctl.operations.backup import secret_keys, trees, znodes
-from mesosctl.operations.backup.contents import Data
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
+from mesosctl.operations.backup import instances, secret_keys, trees, znodes
+from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
 from mesosctl.operations.losses import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.tasks.refusal import some
 from mesosctl.tasks.safety_checks import zookeeper_state
+from mesosctl.transport import TransportError
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
 NOT_STOPPED = (
@@ -30,6 +34,8 @@ NOT_STOPPED = (
     "mesosctl start-cluster. If a host is permanently gone, remove it from the inventory first."
 )
 UNFINISHED = "The restore is not finished, and Marathon will stay stopped until it is. Run the same command again."
+NOT_STARTED = "Everything has been restored, but some services are not running. Next: mesosctl start-cluster"
+NOT_FILLED = "Apps whose volumes have not been filled will stay stopped until they are. Run the same command again."
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -45,11 +51,18 @@ class RestorePlan(Plan):
     """ZooKeeper does not serve, so the plan knows nothing of its present data."""
     workloads: Workloads = field(default_factory=Workloads)
     losses: Losses = field(default_factory=Losses)
+    ending_runs: Sequence[tuple[str, str]] = ()
+    """Jobs and their active runs that the backup lacks."""
+    filled: Sequence[SavedVolume] = ()
+    """The volumes of the backup that are filled from it. Its other ones still exist, and keep their newer data."""
+    only_fills: bool = False
+    """An earlier restore has done everything else."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Restored(Outcome):
     empty_volumes: Sequence[str]
+    filled: Sequence[SavedVolume] = ()
 
 
 class RestoreRefusal(RefusedError):
@@ -67,12 +80,16 @@ class Restore(Operation[RestorePlan, Restored]):
     """When the backup was made."""
     keys: SecretKeys = field(default=(), repr=False)
     """The backup's keys for the secrets of apps."""
+    saved: SavedData | None = None
+    replaced: Collection[str] = ()
+    """Apps and groups whose volumes are filled even if they still exist."""
     action = "restore"
 
     def preconditions(self) -> Sequence[Precondition]:
         return [
             self._valid_backup,
             self._same_distribution,
+            self._can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),
             reachable(*DECISIVE),
             lambda context: check_login(context.cluster, context.facts),
@@ -88,32 +105,81 @@ class Restore(Operation[RestorePlan, Restored]):
         if zookeeper_serves:
             with znodes.connected(context.cluster) as zookeeper:
                 present = trees.read(zookeeper, context.cluster)
-        interrupted, workloads = trees.interrupted(present), losses.ask(context)
-        framework = trees.framework_after(self.data, present, workloads.summary)
-        on_agents = losses.of(context, workloads, self.data, framework, former=trees.framework_id(present))
+        interrupted, question = trees.interrupted(present), f"Restore this into {context.cluster.name}?"
+        if interrupted is None and (unfilled := self._to_fill(present)):
+            nothing = trees.Lost((), ())
+            return RestorePlan(
+                question=question,
+                resumed=True,
+                others=[],
+                lost=nothing,
+                empty_volumes=[],
+                filled=unfilled,
+                only_fills=True,
+            )
+        workloads = losses.ask(context)
+        data = self._fitted(present, workloads)
+        framework = trees.framework_after(data, present, workloads.summary)
+        on_agents = losses.of(context, workloads, data, framework, former=trees.framework_id(present))
         lost = trees.lost(present, self.data)
         unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(self.data).keys()
         knows_agents = trees.agents(present) or not workloads.unasked
         return RestorePlan(
-            question=f"Restore this into {context.cluster.name}?",
+            question=question,
             resumed=interrupted is not None,
             starts_zookeeper=not zookeeper_serves,
             others=trees.missing(self.data, present) if interrupted is None else interrupted,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
-            empty_volumes=trees.without_volumes(self.data, present, workloads.summary) if knows_agents else [],
+            empty_volumes=trees.without_volumes(data, present, workloads.summary) if knows_agents else [],
             workloads=workloads,
             losses=on_agents,
+            ending_runs=sorted(trees.active_runs(present) - trees.active_runs(self.data)),
+            filled=self._to_fill(data),
         )
 
+    def _fitted(self, present: Data, workloads: Workloads) -> Data:
+        filling = instances.Filling()
+        if self.saved:
+            filling = instances.Filling(
+                reason=self.saved.hold_reason,
+                saved={volume.instance for volume in self.saved.volumes},
+                replaced={volume.instance for volume in self.saved.volumes if is_selected(volume.app, self.replaced)},
+            )
+        return instances.fitted(self.data, present, workloads.summary, filling)
+
+    def _to_fill(self, data: Data) -> list[SavedVolume]:
+        """The saved volumes whose instances are held for them in this state of Marathon."""
+        if not self.saved:
+            return []
+        held = instances.unfilled(data, self.saved.hold_reason)
+        return [volume for volume in self.saved.volumes if volume.instance in held]
+
+    def impact(self, plan: RestorePlan, context: Context) -> Impact:
+        return Impact(interrupted=plan.lost.apps)
+
     def apply(self, plan: RestorePlan, context: Context) -> Restored:
-        """Masters come first, because only they know the agents, and so the tasks of the backup that may still run."""
-        cluster, start = context.cluster, services.start_steps()
         if plan.starts_zookeeper:
             context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
         if plan.starts_zookeeper or context.preview:
             # ZooKeeper could not be read before, or apps may have changed while the operator was asked.
             plan = self._plan(context, zookeeper_serves=True)
             check_lost(plan, context.accepted, self.made, "nothing was restored")
+        empty: Sequence[str] = ()
+        if plan.only_fills:
+            run_steps(context, services.start_steps(), NOT_FILLED)
+        else:
+            empty = self._restore_state(plan, context)
+        self._fill(context)
+        with context.apis() as apis:
+            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say)
+        return Restored(empty_volumes=empty, filled=plan.filled)
+
+    def _restore_state(self, plan: RestorePlan, context: Context) -> list[str]:
+        """Returns the apps that start with an empty volume.
+
+        Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
+        """
+        cluster, start = context.cluster, services.start_steps()
         secret_keys.install(context, self.keys)
         run_steps(context, stop_clients(), NOT_STOPPED)
         with _writing(context, "the masters' state") as zookeeper:
@@ -121,21 +187,39 @@ class Restore(Operation[RestorePlan, Restored]):
         run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
         losses.end_former_marathons(context, plan.losses.former_marathons)
         with _writing(context, "Marathon's state") as zookeeper:
-            empty = trees.write_marathon(zookeeper, cluster, self.data, plan.workloads.summary)
+            data = self._fitted(trees.read(zookeeper, cluster), plan.workloads)
+            empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
         if empty:
             context.events.say(
                 f"{some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
             )
         rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
-        run_steps(
-            context,
-            rest,
-            "Everything has been restored, but some services are not running. Next: mesosctl start-cluster",
-        )
+        run_steps(context, rest, NOT_FILLED if plan.filled else NOT_STARTED)
         losses.await_release(context, plan.losses)
-        with context.apis() as apis:
-            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say)
-        return Restored(empty_volumes=list(empty))
+        return empty
+
+    def _fill(self, context: Context) -> None:
+        if not self.saved:
+            return
+        try:
+            self.saved.fill(context)
+        except BaseException:
+            context.events.warn(f"\n{NOT_FILLED}")
+            raise
+
+    def _can_fill(self, context: Context) -> None:
+        """An earlier release would ignore the holds, and start the apps on empty volumes."""
+        require_matches(
+            [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"
+        )
+        if not self.saved:
+            return
+        # Marathon cannot be asked if ZooKeeper has lost its data.
+        with context.apis() as apis, suppress(TransportError, Unavailable):
+            try:
+                Residents(apis.marathon).list()
+            except ResidentsUnsupported as error:
+                raise RefusedError(f"the backup has volumes, and {error.what}", fix=error.fix) from None
 
     def _valid_backup(self, context: Context) -> None:
         if damage := trees.damage(self.data):

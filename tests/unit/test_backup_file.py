@@ -15,7 +15,7 @@ import pytest
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, sealed
-from mesosctl.operations.backup.contents import BackupFile, Contents, Data, Znode
+from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, Znode
 
 PASSPHRASE = Secret("test", "correct horse")
 CONTENTS = Contents(
@@ -92,8 +92,8 @@ def test_a_file_of_something_else(data: bytes, tmp_path: Path) -> None:
 
 
 def test_a_file_of_a_later_format(tmp_path: Path) -> None:
-    message = refused(b'mesosctl-backup {"format":2,"release":"3.1.0","chunks":7}\n...', tmp_path)
-    assert "is in format 2; this mesosctl knows format 1" in message
+    message = refused(b'mesosctl-backup {"format":3,"release":"3.1.0","chunks":7}\n...', tmp_path)
+    assert "is in format 3; this mesosctl knows formats 1 and 2" in message
     assert "install mesosctl 3.1.0, or a newer one" in message
 
 
@@ -102,8 +102,54 @@ def test_a_later_release_may_add_fields(tmp_path: Path) -> None:
     import zlib
 
     path = tmp_path / "later"
-    path.write_bytes(sealed.seal(zlib.compress(msgspec.msgpack.encode(later)), PASSPHRASE))
+    with path.open("wb") as file:
+        sealed.Writer(file, zlib.compress(msgspec.msgpack.encode(later)), PASSPHRASE)
     assert contents.read(sealed.read(path), PASSPHRASE, path) == CONTENTS
+
+
+def test_a_backup_without_volumes_has_the_format_that_earlier_releases_read(written: Path) -> None:
+    assert written.read_bytes().startswith(b'mesosctl-backup {"format":1,')
+
+
+STREAMS = ([b"ROWS" * 10, b"", b"more" * 10], [], [os.urandom(sealed.FRAME + 5)])
+FIRST_FRAME = sealed.FRAME_SIZE.size + 40 + sealed.TAG
+
+
+@pytest.fixture
+def with_volumes(tmp_path: Path) -> Path:
+    volume = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", host="h1")
+    path = tmp_path / "with volumes"
+    with contents.writing(path, msgspec.structs.replace(CONTENTS, volumes=(volume,) * 3), PASSPHRASE) as writer:
+        for chunks in STREAMS:
+            writer.add_stream(chunks)
+    return path
+
+
+def test_volumes_are_encrypted_and_can_be_read_in_any_order(with_volumes: Path) -> None:
+    assert b"ROWS" not in with_volumes.read_bytes()
+    assert len(contents.read(sealed.read(with_volumes), PASSPHRASE, with_volumes).volumes) == 3
+    streams = sealed.Streams(with_volumes, PASSPHRASE, 3)
+    for number in (2, 0, 1):
+        data = b"".join(STREAMS[number])
+        assert (b"".join(streams.read(number)), streams.size(number)) == (data, len(data))
+
+
+@pytest.mark.parametrize("damage", ["cut", "no end", "extended", "flipped", "frame dropped", "frames swapped"])
+def test_damaged_volumes_are_refused_before_any_is_used(with_volumes: Path, damage: str) -> None:
+    start = sealed.read(with_volumes)
+    frames = with_volumes.read_bytes().removeprefix(start)
+    first, second, rest = frames[:FIRST_FRAME], frames[FIRST_FRAME : 2 * FIRST_FRAME], frames[2 * FIRST_FRAME :]
+    damaged = {
+        "cut": frames[:5000],
+        "no end": frames[: -sealed.FRAME_SIZE.size - sealed.TAG],
+        "extended": frames + b"\n",
+        "flipped": frames[:5000] + bytes([frames[5000] ^ 1]) + frames[5001:],
+        "frame dropped": first + rest,
+        "frames swapped": second + first + rest,
+    }
+    with_volumes.write_bytes(start + damaged[damage])
+    with pytest.raises(RefusedError, match=r"truncated|changed or damaged"):
+        sealed.Streams(with_volumes, PASSPHRASE, 3)
 
 
 def test_a_full_disk_leaves_the_former_file(written: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

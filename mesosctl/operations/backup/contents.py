@@ -5,7 +5,8 @@ from __future__ import annotations
 
 import time
 import zlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from pathlib import Path
 
 import msgspec
@@ -13,7 +14,7 @@ import msgspec
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import sealed
-from mesosctl.private_files import write_private
+from mesosctl.private_files import replacing_private
 
 
 class BackupFile(msgspec.Struct, frozen=True):
@@ -45,6 +46,20 @@ class Data(msgspec.Struct, frozen=True):
     """Names of trees that are left out, because they belong to another login of ZooKeeper."""
 
 
+class SavedVolume(msgspec.Struct, frozen=True, kw_only=True):
+    """A persistent volume whose data follow the contents, as a tar stream."""
+
+    app: str
+    instance: str
+    path: str
+    """Its name among the volumes of its instance."""
+    id: str
+    host: str
+    used_bytes: int | None = None
+    is_live: bool = False
+    """Its task was running, so the copy may be inconsistent."""
+
+
 class Contents(msgspec.Struct, frozen=True):
     cluster: str
     made: float
@@ -58,6 +73,8 @@ class Contents(msgspec.Struct, frozen=True):
     """What the control machine keeps of the cluster, by file name."""
     data: Data | None = None
     """None: this is an export of a control machine."""
+    volumes: tuple[SavedVolume, ...] = ()
+    """In the order of the file's streams."""
 
     @property
     def when(self) -> str:
@@ -65,15 +82,23 @@ class Contents(msgspec.Struct, frozen=True):
 
 
 def write(path: Path, contents: Contents, passphrase: Secret) -> int:
-    """Write a file for its owner alone, whole or not at all. Returns its size. Raises MesosctlError."""
-    data = sealed.seal(zlib.compress(msgspec.msgpack.encode(contents)), passphrase)
+    """Write a file without volumes. Returns its size. Raises MesosctlError."""
+    with writing(path, contents, passphrase):
+        pass
+    return path.stat().st_size
+
+
+@contextmanager
+def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
+    """Write a file for its owner alone, whole or not at all. The block adds its volumes. Raises MesosctlError."""
+    content = zlib.compress(msgspec.msgpack.encode(contents))
     try:
-        write_private(path, data)
+        with replacing_private(path) as file:
+            yield sealed.Writer(file, content, passphrase, has_streams=bool(contents.volumes))
     except OSError as error:
         raise MesosctlError(
             f"cannot be written: {error.strerror}", where=str(path), fix="no file was written; try another location"
         ) from None
-    return len(data)
 
 
 def read(data: bytes, passphrase: Secret, path: Path) -> Contents:

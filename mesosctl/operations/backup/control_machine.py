@@ -31,7 +31,9 @@ from mesosctl.operations.backup.revisions import Revision
 from mesosctl.private_files import keep_copy, state_folder, write_private
 from mesosctl.report import new_run_id
 from mesosctl.security import users, vault
+from mesosctl.tasks.refusal import some
 from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.text import plural
 
 MAX_FILE = 1024 * 1024
 """Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""
@@ -113,8 +115,17 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
         yield f"files that it refers to: {', '.join(contents.files)}"
     keys = [name for name in contents.state if name.endswith("ed25519")]
     yield f"from {state_home() / contents.cluster}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
+    if names := _user_names(contents):
+        yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
     if others := named(inventory, loaded)[1]:
         yield f"not {', '.join(map(str, others))}: copy it yourself if it is needed elsewhere"
+
+
+def _user_names(contents: Contents) -> list[str]:
+    with suppress(KeyError, ValueError):
+        listed = parse_users(contents.state[ClusterState(Path()).users.name].content)
+        return sorted(user.name for user in listed if user.is_active)
+    return []
 
 
 def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ()) -> Iterator[ImportedFile]:

@@ -32,8 +32,8 @@ UNFINISHED = b"0 run `mesosctl restore` again, it was interrupted "
 """Its content during a restore, followed by the names of other trees that are being written, as JSON."""
 FRAMEWORK, HANDOVER, INSTANCE = "framework", "handover", "instance:"
 SECRET = "secret:"
-JOB, JOBS_CURRENT = "job:", "jobs-current"
-"""Without the second key, Marathon starts no run that was planned before the restore: it may have happened."""
+JOB, JOB_STATE, JOBS_CURRENT = "job:", "job-state:", "jobs-current"
+"""Without the last key, Marathon starts no run that was planned before the restore: it may have happened."""
 AGENT, RESTRICTION, GONE, MACHINE = "agents/", "restrictions/", "gone/", "machines/"
 SETTINGS = {"quotas/": "quota of", "weights/": "weight of", MACHINE: "maintenance of"}
 """What operators have set in the masters."""
@@ -113,6 +113,16 @@ def apps(data: Data) -> dict[str, str]:
     return found
 
 
+def jobs(data: Data) -> list[str]:
+    return sorted(key.removeprefix(JOB) for key, _ in _values(data.marathon) if key.startswith(JOB))
+
+
+def active_runs(data: Data) -> set[tuple[str, str]]:
+    """The ids of the jobs and of their runs that have not ended."""
+    states = ((key, _decoded(node)) for key, node in _values(data.marathon) if key.startswith(JOB_STATE))
+    return {(key.removeprefix(JOB_STATE), run["id"]) for key, state in states for run in state.get("active", ())}
+
+
 def _jobs(data: Data) -> dict[str, str]:
     values = _values(data.marathon)
     return {f"job {key.removeprefix(JOB)}": str(zlib.crc32(node.data)) for key, node in values if key.startswith(JOB)}
@@ -170,10 +180,17 @@ def missing(backup: Data, present: Data) -> list[str]:
     return [name for name in names(backup) if name not in (*names(present), *present.foreign)]
 
 
+def instances(data: Data) -> Iterator[tuple[str, str, Mapping[str, Any]]]:
+    """The instances of the bundled Marathon: the path of the node, the id, and the record."""
+    for path, node in data.marathon.items():
+        if (key := _key(path)).startswith(INSTANCE):
+            yield path, key.removeprefix(INSTANCE), _decoded(node)
+
+
 def tasks(data: Data) -> Counter[str]:
     """The number of running instances of each app."""
-    instances = (_decoded(node) for key, node in _values(data.marathon) if key.startswith(INSTANCE))
-    return Counter(str(each["app"][0]) for each in instances if each["condition"] == "Running" and not each.get("pod"))
+    running = (instance for _, _, instance in instances(data) if instance["condition"] == "Running")
+    return Counter(str(instance["app"][0]) for instance in running if not instance.get("pod"))
 
 
 def instances_of(data: Data) -> InstanceIds:
@@ -231,10 +248,8 @@ def damage(data: Data) -> str:
 def without_volumes(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> list[str]:
     """Apps whose volumes no agent of the cluster has."""
     known = agents(present)
-    instances = (_decoded(node) for key, node in _values(backup.marathon) if key.startswith(INSTANCE))
-    return sorted(
-        {str(each["app"][0]) for each in instances if each.get("reservation") and not _stays(each, known, on_agents)}
-    )
+    resident = (instance for _, _, instance in instances(backup) if instance.get("reservation"))
+    return sorted({str(instance["app"][0]) for instance in resident if not stays(instance, known, on_agents)})
 
 
 def write_masters(zookeeper: ZooKeeper, cluster: Cluster, backup: Data, others: list[str]) -> None:
@@ -294,7 +309,7 @@ def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> No
     found = {}
     for path, node in backup.marathon.items():
         key = _key(path)
-        is_stranded = key.startswith(INSTANCE) and not _stays(_decoded(node), known, on_agents)
+        is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), known, on_agents)
         if key not in (HANDOVER, JOBS_CURRENT) and not is_stranded:
             found[path] = node
     restored = secrets(backup)
@@ -331,8 +346,11 @@ def _volumes(instance: Mapping[str, Any]) -> set[str]:
     return {volume["id"] for volume in (instance.get("reservation") or {}).get("volumes", ())}
 
 
-def _stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
+def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgents) -> bool:
+    """Whether an instance can go on in the cluster: where it was, or on the new volumes that it is held for."""
     agent, volumes = instance.get("agent") or {}, _volumes(instance)
+    if instance.get("hold") and not agent:
+        return True
     if volumes and (volumes & on_agents.volumes or agent.get("host") in on_agents.unasked):
         return True
     return agent.get("id") in known_agents and not (volumes and agent.get("host") in on_agents.asked)

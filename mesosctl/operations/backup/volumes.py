@@ -1,0 +1,225 @@
+"""The data of persistent volumes in a backup: saving them, and filling the instances that a restore holds."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Collection, Iterator, Sequence
+from contextlib import closing, suppress
+from dataclasses import dataclass
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from mesosctl.clients.errors import Unavailable
+from mesosctl.clients.marathon import absolute
+from mesosctl.clients.residents import Residents
+from mesosctl.clients.trash import StoredVolume
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.marathon_model.answers.residents import Resident
+from mesosctl.model import Host, Secret
+from mesosctl.operations.backup import contents, instances
+from mesosctl.operations.backup.contents import Contents, SavedVolume
+from mesosctl.operations.backup.instances import OwnedVolume
+from mesosctl.operations.backup.sealed import Streams
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
+from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
+from mesosctl.operations.volumes import measured_holdings
+from mesosctl.tasks.refusal import some
+from mesosctl.transport import TransportError
+
+PLACING_SECONDS = 60.0
+"""How long a restore waits for an agent that has room for an instance."""
+
+
+def is_selected(app: str, selection: Collection[str]) -> bool:
+    """Whether one of these apps, pods and groups is the app, or contains it."""
+    return any(f"{app}/".startswith(absolute(name).rstrip("/") + "/") for name in selection)
+
+
+def require_matches(apps: Collection[str], selection: Collection[str], place: str) -> None:
+    """Raise RefusedError for a name that selects none of the apps that have volumes in a `place`."""
+    for name in selection:
+        if name != "/" and not any(is_selected(app, [name]) for app in apps):
+            known = f"these have one: {some(sorted(set(apps)), 'in all')}" if apps else None
+            raise RefusedError(f"{place} has no volume of {absolute(name)}", fix=known)
+
+
+@dataclass(frozen=True, slots=True)
+class InstanceToSave:
+    volumes: Sequence[StoredVolume]
+    stopped: Resident | None
+    """It will be held stopped."""
+    is_live: bool
+    """A task may write to the volumes while they are read."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupPlan(Plan):
+    contents: Contents
+    instances: Sequence[InstanceToSave]
+    """Their volumes are those of the contents, in the same order."""
+    unowned: Sequence[StoredVolume]
+    """Volumes that no instance of Marathon has, so that a restore could not put them anywhere."""
+
+    @property
+    def interrupted(self) -> list[str]:
+        """The apps that will be stopped."""
+        return sorted({saved.stopped.app for saved in self.instances if saved.stopped and not saved.stopped.stopped})
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BackupWritten(Outcome):
+    size: int
+
+
+@dataclass(kw_only=True)
+class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
+    """Unlike a backup without volumes, this stops tasks, and so is locked and audited."""
+
+    file: Path
+    contents: Contents
+    ask_passphrase: Callable[[], Secret]
+    selection: Collection[str]
+    """Apps, pods and groups."""
+    stops: bool = True
+    replaces: bool = False
+    meter: Meter = unmetered
+    action = "backup"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()  # Marathon lets only one client hold an instance
+
+    def plan(self, context: Context) -> BackupPlan:
+        if context.cluster.distribution != "bundled":
+            raise RefusedError(
+                "only the bundled Marathon lets a restore fill volumes", fix="save each with mesosctl volume export"
+            )
+        assert self.contents.data
+        owned = list(instances.volumes(self.contents.data))
+        require_matches([volume.app for volume in owned], self.selection, "the cluster")
+        users = VolumeUsers.ask(context, measured_holdings(context))
+        on_agents = {volume.id: volume for volume in users.volumes()}
+        to_save, saved = [], []
+        for its_volumes in _by_instance([volume for volume in owned if is_selected(volume.app, self.selection)]):
+            instance = self._instance([_located(volume, on_agents) for volume in its_volumes], users)
+            to_save.append(instance)
+            saved += [_saved(volume, on_agents[volume.id], instance.is_live) for volume in its_volumes]
+        owned_ids = {volume.id for volume in owned}
+        interrupts = any(instance.stopped and not instance.stopped.stopped for instance in to_save)
+        return BackupPlan(
+            question="Write this backup?" if interrupts or self.replaces else "",
+            contents=replace(self.contents, volumes=tuple(saved)),
+            instances=to_save,
+            unowned=[volume for volume in on_agents.values() if volume.id not in owned_ids],
+        )
+
+    def _instance(self, volumes: Sequence[StoredVolume], users: VolumeUsers) -> InstanceToSave:
+        if self.stops:
+            return InstanceToSave(volumes, users.instance_to_stop(volumes[0], otherwise=NO_STOP), is_live=False)
+        return InstanceToSave(volumes, None, is_live=any(map(users.is_in_use, volumes)))
+
+    def apply(self, plan: BackupPlan, context: Context) -> BackupWritten:
+        pauses = Pauses(context)
+        with contents.writing(self.file, plan.contents, self.ask_passphrase()) as writer:
+            for instance in plan.instances:
+                with pauses.stopped(instance.stopped, instance.volumes):
+                    for volume in instance.volumes:
+                        context.events.say(f"Saving the volume {volume.container_path} of {volume.app}")
+                        with (
+                            closing(read_volume(context, volume, is_live=instance.is_live)) as chunks,
+                            self.meter(volume.app, volume.used_bytes) as on_progress,
+                        ):
+                            writer.add_stream(counted(chunks, on_progress))
+        pauses.await_return(done=f"{self.file} is complete")
+        return BackupWritten(size=self.file.stat().st_size)
+
+
+def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:
+    grouped: dict[str, list[OwnedVolume]] = {}
+    for volume in volumes:
+        grouped.setdefault(volume.instance, []).append(volume)
+    return [grouped[instance] for instance in sorted(grouped)]
+
+
+def _located(volume: OwnedVolume, on_agents: dict[str, StoredVolume]) -> StoredVolume:
+    """A nightly run must not replace a complete backup by one that silently lacks a database."""
+    if volume.id not in on_agents:
+        raise RefusedError(
+            f"no agent reports the volume {volume.path} of {volume.app}",
+            where=volume.host,
+            fix="mesosctl doctor says why. To save the other volumes, name their apps with --volume",
+        )
+    return on_agents[volume.id]
+
+
+def _saved(owned: OwnedVolume, stored: StoredVolume, is_live: bool) -> SavedVolume:
+    return SavedVolume(
+        app=owned.app,
+        instance=owned.instance,
+        path=owned.path,
+        id=owned.id,
+        host=stored.host,
+        used_bytes=stored.used_bytes,
+        is_live=is_live,
+    )
+
+
+@dataclass(frozen=True, slots=True)
+class SavedData:
+    """The volumes in a backup file."""
+
+    volumes: Sequence[SavedVolume]
+    streams: Streams
+    """Their data, in the same order."""
+    hold_reason: str
+    meter: Meter = unmetered
+
+    def fill(self, context: Context) -> None:
+        """Fill and release the instances that are held for this backup, each as soon as it has volumes."""
+        progressed = time.monotonic()
+        with context.apis() as apis:
+            residents = Residents(apis.marathon)
+            while held := self._held(residents):
+                if placed := next((instance for instance in held if instance.stopped and instance.site), None):
+                    self._fill(placed, context)
+                    residents.release(placed.id, self.hold_reason)
+                    progressed = time.monotonic()
+                    continue
+                is_stopping = any(instance.site for instance in held)
+                if time.monotonic() - progressed > (WAIT_SECONDS if is_stopping else PLACING_SECONDS):
+                    raise _not_placed(held)
+                time.sleep(0.25)
+
+    def _held(self, residents: Residents) -> list[Resident]:
+        """Marathon has just been started, and may have no leader yet."""
+        deadline = time.monotonic() + PLACING_SECONDS
+        while time.monotonic() < deadline:
+            with suppress(TransportError, Unavailable):
+                return list(self._ours(residents))
+            time.sleep(1)
+        return list(self._ours(residents))
+
+    def _ours(self, residents: Residents) -> Iterator[Resident]:
+        return (instance for instance in residents.list() if instance.held_for == self.hold_reason)
+
+    def _fill(self, instance: Resident, context: Context) -> None:
+        assert instance.site
+        ids = {volume.path: volume.id for volume in instance.site.volumes}
+        for number, saved in enumerate(self.volumes):
+            if saved.instance != instance.id:
+                continue
+            volume, size = await_volume(context, ids[saved.path]), self.streams.size(number)
+            context.events.say(f"Filling the volume {saved.path} of {saved.app} on {volume.host}")
+            with closing(self.streams.read(number)) as chunks, self.meter(saved.app, size) as on_progress:
+                fill_volume(context, volume, counted(chunks, on_progress), is_trusted=True, size=size)
+
+
+def _not_placed(held: Sequence[Resident]) -> MesosctlError:
+    apps = sorted({instance.app for instance in held})
+    return MesosctlError(
+        f"{some(apps, 'in all')}: no agent can take the volumes, or a task that uses them does not stop",
+        fix="check the agents' free resources, and the constraints: mesosctl app update changes one that names a lost "
+        "host",
+    )
