@@ -1,10 +1,19 @@
 # Updates of the operating system. A part of the prelude: see prelude.sh. HELD are packages that keep their version.
 
-# copy_lists MANAGER: reads the package sources again, into a copy of the lists, so that the host keeps its own. Sets
+# refresh_metadata MANAGER: makes dnf or yum ask every repository again. A repository's own settings win over global ones,
+# hence the `*.`. If one cannot be read, sets _unread to the reason, and readable_only to the options that leave it out.
+refresh_metadata() {
+	_unread= readable_only=
+	_out=$(timeout 300 "$1" -q -y --setopt='*.metadata_expire=0' --setopt='*.skip_if_unavailable=0' makecache 2>&1) && return
+	_unread=$(printf '%s\n' "$_out" | grep . | tail -n 1)
+	_unread=${_unread:-no answer within 300 seconds}
+	readable_only='--setopt=*.metadata_expire=0 --setopt=*.skip_if_unavailable=1'
+}
+
+# copy_lists MANAGER: reads the package sources again; apt's into a copy of the lists, so that the host keeps its own. Sets
 # apt_lists, the options of apt that name the copy, and _unread, why a source could not be read.
 copy_lists() {
-	_unread=
-	[ "$1" = apt ] || return 0
+	if [ "$1" != apt ]; then refresh_metadata "$1"; return; fi
 	_copy=$(mktemp -d /var/lib/apt/mesosctl.XXXXXX) && trap 'rm -rf "$_copy"' EXIT
 	mkdir -p "$_copy/archives/partial"
 	cp -al /var/lib/apt/lists "$_copy/lists" 2>/dev/null || cp -a /var/lib/apt/lists "$_copy/lists"
@@ -36,7 +45,7 @@ list_updates() {
 		_updates=$(printf '%s\n' "$_told" | awk '$1 ~ /^(Inst|Conf)$/ && !seen[$2]++ { printf "%s%s", gap, $2; gap = " " }')
 		return
 	fi
-	_told=$(timeout 300 "$1" -q -y --setopt=metadata_expire=0 --setopt='*.skip_if_unavailable=0' $(holding "$1" "$2") check-update 2>&1)
+	_told=$(timeout 300 "$1" -q -y ${readable_only:-} $(holding "$1" "$2") check-update 2>&1)
 	case $? in 0) return ;; 100) ;; *) return 1 ;; esac
 	_updates=$(printf '%s\n' "$_told" | awk '
 		/^Obsoleting/ { exit }
@@ -48,12 +57,17 @@ os_updates() {
 	if [ "$w" = 1 ]; then
 		say "$1" begin
 		# a source that cannot be read was refused or accepted with the plan
-		[ "$2" != apt ] || { mend "$1" && patiently "$1" manage apt update; }
+		if [ "$2" = apt ]; then
+			mend "$1" && patiently "$1" manage apt update
+		else
+			refresh_metadata "$2"
+			[ -z "$_unread" ] || say "$1" note "a package source was left out: $_unread"
+		fi
 	fi
 	list_updates "$2" "$3" || fail "$1" "cannot list the updates" "$_told"
 	if [ -z "$_updates" ]; then say "$1" ok; return; fi
 	if [ "$w" = 0 ]; then say "$1" pending "$_updates"; return; fi
-	if [ "$2" = apt ]; then _verb="upgrade --with-new-pkgs"; else _verb=update; fi
+	if [ "$2" = apt ]; then _verb="upgrade --with-new-pkgs"; else _verb="update $readable_only"; fi
 	patiently "$1" manage "$2" $_verb $(holding "$2" "$3") || fail "$1" "cannot install the updates$_late" "$_out"
 	say "$1" changed "$_updates"
 }

@@ -36,8 +36,21 @@ REPOSITORY = """\
 name=Rocky Linux 9 - BaseOS
 baseurl=http://{server}/rocky/
 gpgcheck=1
+enabled=1
+countme=1
+metadata_expire=6h
+gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
+
+[crb]
+name=Rocky Linux 9 - CRB
+baseurl=http://{server}/crb/
+gpgcheck=1
+enabled=0
+countme=1
+metadata_expire=6h
 gpgkey=file:///etc/pki/rpm-gpg/RPM-GPG-KEY-Rocky-9
 """
+"""The settings of Rocky's stock file, with one mirror in place of its list. No repository has EPEL's packages."""
 
 
 @contextmanager

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -13,7 +14,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import load
 from mesosctl.resources.program import APPLY, compile_program
-from mesosctl.resources.types import File
+from mesosctl.resources.types import File, Updates
 from mesosctl.tasks.zookeeper.package import PINNED_SHA256, PINNED_VERSION
 from tests.cluster import proxy_site
 from tests.cluster.conftest import Cluster, eventually, page
@@ -92,6 +93,15 @@ def write(cluster: Cluster, path: str, content: str) -> None:
     assert done.returncode == 0, done.stderr
 
 
+@contextmanager
+def mirror_gone(site: Site, name: str) -> Iterator[None]:
+    gone = (site.folder / name).rename(site.folder / "gone")
+    try:
+        yield
+    finally:
+        gone.rename(site.folder / name)
+
+
 def packages(cluster: Cluster) -> list[str]:
     """What rpm has installed, without keys and what the image came with."""
     names = cluster.sh("h1", "rpm -qa --qf '%{NAME}\\n'").split()
@@ -111,6 +121,16 @@ def test_the_host_is_fit_and_its_sources_are_reached(host: Cluster, site: Site) 
     assert findings["tools"]["message"] == "not installed yet: tar, gzip"
     assert "python3.11 is not installed yet" in findings["python"]["message"]
     assert findings["package-source"]["message"] == f"{site.outside}:{site.web_port} reached through the declared proxy"
+
+
+@pytest.mark.slow
+def test_check_says_that_acme_needs_epel(host: Cluster) -> None:
+    inventory = host.inventory.read_text()
+    host.edit(lambda document: document.setdefault("ingress", {}).update(acme={"accept_terms": True}))
+    findings = host.report("check", expect=ExitCode.FAILED)["findings"]
+    host.inventory.write_text(inventory)
+    errors = [finding["message"] for finding in findings if finding["severity"] == "error"]
+    assert errors == ["no enabled repository has the package dehydrated"]
 
 
 def test_only_apaches_file_is_the_pinned_release(host: Cluster, site: Site) -> None:
@@ -166,6 +186,23 @@ def test_a_provided_package_counts_as_installed(cluster: Cluster) -> None:
     cluster.edit(lambda document: document.update(java={"package": "java-headless"}))
     cluster.mesosctl("plan")
     cluster.edit(lambda document: document.pop("java"))
+
+
+def test_patch_asks_the_mirror_although_the_metadata_are_fresh(cluster: Cluster, site: Site) -> None:
+    with mirror_gone(site, "rocky"):
+        said = cluster.mesosctl("patch", "--dry-run", expect=ExitCode.REFUSED).stderr
+    assert "--accept updates-unknown" in said
+    assert "baseos" in said
+
+
+@pytest.mark.slow
+def test_updates_of_the_other_sources_are_installed_without_one(cluster: Cluster, site: Site) -> None:
+    cluster.sh("h1", f"rpm -U --oldpackage --nosignature {RPMS}/installed/openssh-server.rpm")
+    program = compile_program([Updates(manager="dnf")], APPLY, nonce="n", step_timeout=60)
+    with mirror_gone(site, "docker"):
+        said = cluster.lab.exec("h1", ["sh", "-s"], stdin=program.encode()).stdout.decode()
+    assert "a package source was left out" in said
+    assert cluster.sh("h1", SSH_VERSIONS) == "3.5.1 9.9 "
 
 
 def test_an_app_runs(cluster: Cluster) -> None:

@@ -33,6 +33,10 @@ ln -s dnf /usr/bin/yum
 printf 'SELINUX=enforcing\nSELINUXTYPE=targeted\n' >/etc/selinux/config
 ln -s ../selinux/config /etc/sysconfig/selinux
 
+# The stock zone admits Cockpit, whether or not it is installed.
+zone=/usr/lib/firewalld/zones/public.xml
+[ ! -f $zone ] || sed -i 's#</zone>#  <service name="cockpit"/>\n&#' $zone
+
 # sh is bash there, root's name for administrators wheel, and sudo knows no /usr/local.
 ln -sf bash /bin/sh
 groupadd --system wheel
