@@ -1,6 +1,7 @@
 """What is ordered from an ACME server and when, how failures read, and `ingress.acme` in an inventory."""
 
 import asyncio
+import os
 import time
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
@@ -13,12 +14,14 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
+from mesosctl.resources.types import Packages
 from mesosctl.runtime.ingress.acme import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError, failure, may_repeat
 from mesosctl.runtime.ingress.acme.renewal import DAY, HOUR, MINUTE, CertificateRenewal
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 from mesosctl.security import certificates, vault
 from mesosctl.tasks.ingress import acme, service
+from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.status import HostStatus
 
 SHOP, DIRECTORY = "shop.example", "https://127.0.0.1:1/dir"
@@ -197,7 +200,10 @@ def test_names_that_no_authority_certifies_are_not_ordered(name):
     assert not AcmeSettings(directory=DIRECTORY).allows(name)
 
 
-def test_a_chain_is_usable_only_with_its_key_and_for_its_name():
+@pytest.mark.parametrize("has_memfd", [True, False])
+def test_a_chain_is_usable_only_with_its_key_and_for_its_name(has_memfd, monkeypatch):
+    if not has_memfd:
+        monkeypatch.delattr(os, "memfd_create", raising=False)
     chain = chain_for(SHOP)
     assert pem.is_usable(chain, SHOP)
     assert not pem.is_usable(chain, "other.example")
@@ -227,6 +233,23 @@ def test_a_chain_is_usable_only_with_its_key_and_for_its_name():
 def test_the_reason_is_taken_from_the_messages_of_dehydrated(messages, expected):
     error = failure(messages)
     assert (error.kind, str(error), error.retry_after) == expected
+
+
+@pytest.mark.parametrize("words", [1, 75, 500])
+def test_a_long_reason_is_cut_but_keeps_its_link_whole(words):
+    link = f"https://portal.example/unpause?jwt={'j' * 600}"
+    reason = str(OrderError("rate-limit", f"{'word ' * words}{link} {'more ' * 100}"))
+    assert reason.split() == ["word"] * min(words, 80) + [link]
+    assert len(str(OrderError("refused", "word " * 500))) == 400
+
+
+def test_an_unexpected_error_is_reported_and_not_repeated_for_a_day(host):
+    host.errors[SHOP] = AttributeError("no such function")
+    assert host.after(0) == [SHOP]
+    (report,) = host.renewal.report()
+    assert (report["failure"], report["reason"]) == ("host", "unexpected error: AttributeError('no such function')")
+    assert host.after(DAY - HOUR) == []
+    assert host.after(2 * HOUR) == [SHOP]
 
 
 def test_only_a_rejected_nonce_is_repeated_at_once_and_only_once_if_a_certificate_may_have_been_issued():
@@ -300,6 +323,19 @@ def test_a_host_gets_its_peers_the_proxy_and_both_authorities(tmp_path, monkeypa
     assert settings.own_certificates == (), "the cluster's certificate is only the fallback"
     bundled = requirements.complete(cluster, requirements.named("debian:12", "x86_64"))
     assert set(bundled.components["Ingress"]) == {"haproxy", "dehydrated"}
+
+
+def test_only_ingress_hosts_get_the_acme_client(tmp_path):
+    cluster = inventory("names: {enabled: true}, ingress: {acme: {accept_terms: true}}", tmp_path).cluster
+    facts = Facts(os_id="rocky", os_version="9.3", family="redhat", init="systemd", package_manager="dnf")
+
+    def packages(component):
+        resources = component.resources(cluster, cluster.host("h2"), facts)
+        return {name for resource in resources if isinstance(resource, Packages) for name in resource.names}
+
+    assert packages(service) == {"haproxy", "dehydrated"}
+    assert "haproxy" in packages(names_service)
+    assert "dehydrated" not in packages(names_service)
 
 
 @pytest.mark.parametrize(("days_left", "is_renewed"), [(401, False), (399, True), (-1, True)])
