@@ -42,16 +42,16 @@ SiteFactory = Callable[..., Site]
 
 @pytest.fixture(scope="module")
 def make_site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SiteFactory]:
-    """Machines that run until the module's last test: `make_site({name: roles}, **keys of the inventory)`."""
+    """Machines that run until the module's last test: `make_site({name: roles}, *kernel_arguments, **inventory)`."""
     with ExitStack() as stack:
 
-        def make(roles: dict[str, list[str]], **keys: Any) -> Site:
+        def make(roles: dict[str, list[str]], *kernel_arguments: str, **keys: Any) -> Site:
             folder = tmp_path_factory.mktemp("machines")
             stack.callback(shutil.rmtree, folder)
             found = image()
             made = stack.enter_context(machines(list(roles), found, folder))
             with ThreadPoolExecutor() as pool:
-                list(pool.map(Machine.start, made))
+                list(pool.map(lambda machine: machine.start(*kernel_arguments), made))
             inventory = folder / "inventory.yaml"
             hosts = {
                 machine.name: {
