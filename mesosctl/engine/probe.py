@@ -5,6 +5,7 @@ The programs are `*.sh` files next to the modules that use them; they print thei
 
 from __future__ import annotations
 
+import functools
 import importlib.resources
 import secrets
 import shlex
@@ -28,7 +29,12 @@ Kind = TypeVar("Kind", bound=PrintedValues)
 def script(name: str, variables: Mapping[str, str]) -> str:
     """The text of a program, by its path in the package, preceded by its variables."""
     head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
-    return head + importlib.resources.files("mesosctl").joinpath(name).read_text()
+    return head + _text(name)
+
+
+@functools.cache
+def _text(name: str) -> str:
+    return importlib.resources.files("mesosctl").joinpath(name).read_text()
 
 
 def ask(

@@ -20,6 +20,7 @@ from mesosctl.inspection import control_machine, disasters
 from mesosctl.inspection.disasters import Disaster
 from mesosctl.model import Cluster, Host
 from mesosctl.report import HostFailure
+from mesosctl.resources.program import without_comments
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
@@ -130,7 +131,8 @@ def gather(run: Run) -> ClusterStatus:
         }
         questions = [component.probe.ask(cluster, host) for component in present]
         questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
-        return "".join((script("engine/room.sh", {}), script("inspection/status.sh", variables), *questions))
+        of_services = script("engine/room.sh", {}) + script("inspection/status.sh", variables)
+        return "".join((without_comments(of_services), *questions))
 
     answers = ask(run, "status", body)
     hosts = tuple(

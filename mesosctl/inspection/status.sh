@@ -3,7 +3,7 @@
 # services (the name of each unit or script, and its log file), data_folders (a line each), release (the link to the
 # release of Mesos in use), former_release (the one from before an upgrade that can be rolled back) and prefix (where other
 # programs of Mesos are).
-_up=$(cut -d ' ' -f 1 /proc/uptime)
+read -r _up _ </proc/uptime
 tell uptime "$_up"
 printf '%s\n' "$data_folders" | room
 
@@ -40,17 +40,32 @@ keeps_exiting() {
 	[ ${#_entered} -gt 6 ] && [ $((${_up%.*} - ${_entered%??????})) -lt 60 ]
 }
 
+# is_stopped PID: whether a signal or a debugger has stopped the process.
+is_stopped() {
+	{ read -r _stat <"/proc/$1/stat"; } 2>/dev/null || return
+	case ${_stat##*) } in [Tt]*) ;; *) return 1 ;; esac
+}
+
+# show_units NAME LOG…: the properties of all units from one call, a line each.
+show_units() {
+	_units=
+	while [ $# -gt 0 ]; do _units="$_units $1.service" && shift 2; done
+	# shellcheck disable=SC2086
+	[ -z "$_units" ] || systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p MainPID -p NRestarts \
+		-p ActiveEnterTimestampMonotonic $_units 2>/dev/null | awk 'NF { printf "%s ", $0; next } { print "" }'
+}
+
 # shellcheck disable=SC2086
 set -- $services
+[ ! -d /run/systemd/system ] || _unread=$(show_units "$@")$nl
 while [ $# -gt 0 ]; do
 	_service=$1 _log=$2
 	shift 2
 	if [ -d /run/systemd/system ]; then
-		_shown=$(systemctl show -p LoadState -p ActiveState -p SubState -p UnitFileState -p MainPID -p NRestarts \
-			-p ActiveEnterTimestampMonotonic "$_service.service" 2>/dev/null | tr '\n' ' ')
+		_shown=${_unread%%"$nl"*} _unread=${_unread#*"$nl"}
 		tell unit "$_service $_shown"
 		_pid=${_shown##*MainPID=}
-		if grep -q '^State:[[:space:]]*[Tt]' "/proc/${_pid%% *}/status" 2>/dev/null; then tell stopped "$_service"; fi
+		if is_stopped "${_pid%% *}"; then tell stopped "$_service"; fi
 		if keeps_exiting "$_shown"; then
 			tell exits "$_service"
 			faults "$_service" "$_log" | sed "s/^/$n complaint $_service /"

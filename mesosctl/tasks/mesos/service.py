@@ -284,8 +284,9 @@ def _get(flags: Mapping[str, str], path: str, credentials: str = "") -> str:
 
 _CREDENTIAL = "; ".join(
     (
-        r"""of() { tr -d '\n' <"$file" | grep -o "\"$1\" *: *\"[^\"]*\"" | head -n 1 | sed 's/.*: *"//; s/"$//'; }""",
-        """if grep -q '^[[:space:]]*{' "$file"; then name=$(of principal) secret=$(of secret)""",
+        r"""read -r -d "" text <"$file" || :""",
+        r"""of() { local field="\"$1\"[[:space:]]*:[[:space:]]*\"([^\"]*)\""; [[ $text =~ $field ]]; }""",
+        """if [[ $text = {* ]]; then of principal; name=${BASH_REMATCH[1]}; of secret; secret=${BASH_REMATCH[1]}""",
         """else read -r name secret <"$file"; fi""",
         basic('"$name:$secret"'),
     )
