@@ -75,7 +75,9 @@ docker_engine() {
 	if recorded "package ${_package%% *}"; then note docker_ours 1; fi
 	[ ! -e "$S/docker-restart" ] || note docker_restarting 1
 	_pid=
-	if [ -d /run/systemd/system ]; then
+	if [ -d /run/systemd/system ] && [ "$_service" = docker ]; then
+		_pid=$docker_main_pid
+	elif [ -d /run/systemd/system ]; then
 		_pid=$(systemctl show -p MainPID "$_service.service" 2>/dev/null)
 		_pid=${_pid#MainPID=}
 	elif [ -f /run/docker.pid ]; then
@@ -83,7 +85,9 @@ docker_engine() {
 	fi
 	[ "${_pid:-0}" != 0 ] && [ -r "/proc/$_pid/cmdline" ] || return 0
 	note docker_pid "$_pid"
-	_named=$(tr '\0' '\n' <"/proc/$_pid/cmdline" | sed -n '/^--config-file$/{n;p;}; s/^--config-file=//p')
+	_named=
+	! grep -aqs -e --config-file "/proc/$_pid/cmdline" ||
+		_named=$(tr '\0' '\n' <"/proc/$_pid/cmdline" | sed -n '/^--config-file$/{n;p;}; s/^--config-file=//p')
 	_config=${_named:-$_config}
 	note docker_config "$_config"
 	_said=$(timeout 10 "$_client" info --format '{{.LiveRestoreEnabled}} {{.Swarm.LocalNodeState}} {{.ServerVersion}} {{.ContainersRunning}}' 2>/dev/null) || return 0

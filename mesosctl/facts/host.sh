@@ -59,9 +59,6 @@ for _user in $users; do
 		fi
 	fi
 done
-if [ -d /run/systemd/system ]; then
-	systemctl show -p EnvironmentFiles docker.service 2>/dev/null | sed -n "s/^EnvironmentFiles=\([^ ]*\).*/$n unit_file \1/p"
-fi
 manifest='' _units=''
 note components "$components"
 if [ -f "$S/manifest" ]; then
@@ -75,9 +72,28 @@ if [ -f "$S/manifest" ]; then
 		esac
 	done <"$S/manifest"
 fi
-# shellcheck disable=SC2086 # one word each
-[ -z "$_units" ] || systemctl list-units --plain --no-legend --state=active $_units 2>/dev/null |
-	sed -n "s/^\([^ ]*\)\.service .*/$n running \1/p"
+docker_main_pid=
+if [ -d /run/systemd/system ]; then
+	# One call for all units, which answers with a paragraph for each. Docker's comes first.
+	# shellcheck disable=SC2086 # one word each
+	_shown=$(systemctl show -p Id -p ActiveState -p MainPID -p EnvironmentFiles docker.service $_units 2>/dev/null)
+	_is_docker=1 _id='' _state=''
+	# shellcheck disable=SC2034 # docker.sh reads docker_main_pid
+	while IFS='=' read -r _key _value; do
+		case $_key in
+		Id) _id=${_value%.service} ;;
+		ActiveState) _state=$_value ;;
+		MainPID) [ -z "$_is_docker" ] || docker_main_pid=$_value ;;
+		EnvironmentFiles) [ -z "$_is_docker" ] || note unit_file "${_value%% *}" ;;
+		"")
+			if [ -z "$_is_docker" ] && [ "$_state" = active ]; then note running "$_id"; fi
+			_is_docker='' _state=''
+			;;
+		esac
+	done <<-END
+		$_shown$nl
+	END
+fi
 [ ! -e "$S/proxy-ca" ] || note proxy_ca 1
 [ ! -e "$S/offline" ] || note offline 1
 for _file in "$S"/upload/*; do

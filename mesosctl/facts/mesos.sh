@@ -118,8 +118,8 @@ done
 # The start scripts name the configuration, so a former prefix is found as well.
 _conf="" _prefix=""
 if [ -f "$mesos_launcher" ]; then
-	_conf=$(sed -n "s,^\. \(.*\)/\"\$1-env.sh\"\$,\1,p" "$mesos_launcher" | tr -d "'")
-	_prefix=$(sed -n "s,^exec \(.*\)/sbin/\"\$1\"\$,\1,p" "$mesos_launcher" | tr -d "'")
+	_conf=$(sed -n "s,',,g; s,^\. \(.*\)/\"\$1-env.sh\"\$,\1,p" "$mesos_launcher")
+	_prefix=$(sed -n "s,',,g; s,^exec \(.*\)/sbin/\"\$1\"\$,\1,p" "$mesos_launcher")
 	[ -n "$_conf" ] || tell mesos_unread "mesos $mesos_launcher"
 fi
 for _program in mesos-master mesos-agent; do
@@ -232,14 +232,15 @@ if [ -f "$_start" ]; then
 	mesos_kind "$_home/bin/start"
 	tell mesos_program "marathon $_kind"
 	! mesos_started marathon || tell mesos_started marathon
-	grep -E "^	--($marathon_flags)( |\$)" "$_start" | sed "s/^	--/$n marathon_flag /"
-	_url=$(sed -n 's/^	--zk \([^ ]*\).*/\1/p' "$_start" | tr -d "'")
-	if [ -z "$_url" ] && [ -f "$_home/conf/credentials.env" ]; then
-		_url=$(mesos_read "$_home/conf/credentials.env" | sed -n 's/^MARATHON_ZK=//p')
-	fi
-	mesos_zk marathon "$_url"
-	_url=$(sed -n 's/^	--master \([^ ]*\).*/\1/p' "$_start" | tr -d "'")
-	mesos_seeks marathon "${_url:-$(mesos_read "$_home/conf/credentials.env" | sed -n 's/^MARATHON_MASTER=//p')}"
+	sed -E -n "s/^	--(($marathon_flags)( |\$))/$n marathon_flag \1/p" "$_start"
+	_environment=
+	[ ! -f "$_home/conf/credentials.env" ] || _environment=$(mesos_read "$_home/conf/credentials.env")
+	_url=$(sed -n -e "s/'//g" -e 's/^	--zk \([^ ]*\).*/\1/p' "$_start")
+	mesos_value "$_environment" MARATHON_ZK
+	mesos_zk marathon "${_url:-$_value}"
+	_url=$(sed -n -e "s/'//g" -e 's/^	--master \([^ ]*\).*/\1/p' "$_start")
+	mesos_value "$_environment" MARATHON_MASTER
+	mesos_seeks marathon "${_url:-$_value}"
 fi
 _pid=${_strangers#* marathon=} _pid=${_pid%% *}
 if [ -n "$_pid" ]; then

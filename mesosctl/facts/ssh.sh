@@ -30,6 +30,7 @@ for _user in $ssh_users; do
 	# sshd may have read another file when the keys were installed
 	for _file in "$_path" "$_home/.ssh/authorized_keys"; do
 		[ ! -f "$_file" ] || sed -n "/^# BEGIN mesosctl operator\$/,/^# END mesosctl operator\$/s/^[^#]/$n operator_key $_user &/p" "$_file"
+		[ "$_file" != "$_home/.ssh/authorized_keys" ] || break
 	done
 done
 _path=~root/$node_key
