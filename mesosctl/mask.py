@@ -145,8 +145,7 @@ class Mask:
     def __init__(self, cluster: Cluster) -> None:
         spellings = {spelling for value in masks(cluster) if value for spelling in _spellings(cluster, value)}
         # the longest first: a spelling may contain a shorter one
-        alternatives = "|".join(re.escape(text) for text in sorted(spellings, key=len, reverse=True))
-        self._pattern = re.compile(alternatives) if alternatives else None
+        self._spellings = sorted(spellings, key=len, reverse=True)
         # socat's file of credentials has nothing but `user:password`
         user = re.escape(cluster.proxy.username or "")
         self._login = re.compile(rf"(?m)^([-+ ]?{user}:).+$") if user else None
@@ -154,8 +153,9 @@ class Mask:
 
     def __call__(self, text: str) -> str:
         text = hide_keys(text) if "\n" in text else self._line(text)
-        if self._pattern:
-            text = self._pattern.sub(HIDDEN, text)
+        # A pattern of all spellings would take long to compile: each host adds keys and passwords.
+        if text and (present := [spelling for spelling in self._spellings if spelling in text]):
+            text = re.sub("|".join(map(re.escape, present)), HIDDEN, text)
         if self._login:
             text = self._login.sub(rf"\1{HIDDEN}", text)
         return PLACES.sub(lambda match: f"{match[match.lastgroup or 0]}{HIDDEN}", text)

@@ -12,6 +12,7 @@ bytes, so a digest identifies a version. Archives are kept in the cluster's stat
 
 from __future__ import annotations
 
+import functools
 import gzip
 import hashlib
 import importlib.resources
@@ -38,6 +39,8 @@ FORMAT = "3"
 """Format of the archive. A change invalidates the archives in the cache."""
 KEPT = 4
 """Archives that the state folder keeps."""
+COMPRESSION = 4
+"""gzip's level. The default takes twice as long for 4 % less, while all hosts wait."""
 MTIME = 315532800
 """1980-01-01, of every file."""
 
@@ -157,7 +160,7 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
     """A gzipped tarball: the same content makes the same bytes, whoever packs it and when."""
     data = io.BytesIO()
     with (
-        gzip.GzipFile(filename="", mode="wb", compresslevel=6, fileobj=data, mtime=0) as compressed,
+        gzip.GzipFile(filename="", mode="wb", compresslevel=COMPRESSION, fileobj=data, mtime=0) as compressed,
         tarfile.open(fileobj=compressed, mode="w", format=tarfile.GNU_FORMAT) as archive,
     ):
         for path, entry in sorted(content.items()):
@@ -191,12 +194,17 @@ def _tree(folder: Traversable, prefix: str) -> Iterator[tuple[str, Traversable]]
 def _fingerprint(platform: Platform) -> str:
     """A fingerprint of a bundle's inputs, computed without reading their content."""
     parts = [FORMAT, repr(platform), repr(dependencies.DIRECT), repr(LAUNCHERS), repr(LINKS), LAUNCHER]
-    parts += [f"{name} {distribution.version}" for name, distribution in dependencies.needed(platform).found.items()]
+    parts += _installed_versions(platform)
     own = [*_own_files(), *_tree(importlib.resources.files(__package__).joinpath("prefix"), "")]
     for path, file in own:
         about = os.stat(str(file))
         parts.append(f"{path} {about.st_size} {about.st_mtime_ns}")
     return hashlib.sha256("\n".join(parts).encode()).hexdigest()[:32]
+
+
+@functools.cache  # a bootstrap asks for its plan and again for its run
+def _installed_versions(platform: Platform) -> tuple[str, ...]:
+    return tuple(f"{name} {distribution.version}" for name, distribution in dependencies.needed(platform).found.items())
 
 
 def _write(path: Path, data: bytes) -> None:
