@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from mesosctl.frozen import frozen
 from mesosctl.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Obstacle
+from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.status import majority
 
 BATCHES = 10
@@ -30,6 +30,11 @@ class RollingMember:
     restarts: bool
     obstacle: str = ""
     """Why the restart would do harm, "" if it would not."""
+
+
+def deciding(resources: Sequence[Resource]) -> list[Resource]:
+    """The resources of a stage that the dry run needs: services, and what causes or prevents their restart."""
+    return [resource for resource in resources if resource.notify or isinstance(resource, Service | Obstacle)]
 
 
 def member(dry_run: ResultReader) -> RollingMember:

@@ -251,9 +251,9 @@ class Run:
             self.connection(host).log_out()
         report.notes += [note for note in reader.notes if note not in report.notes]
 
-    def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:
+    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
         """What a host would change, without a trace in the report. Any host of the cluster. Raises TransportError."""
-        program = HostProgram(host.name, resources, PLAN, mask=self.mask, step_timeout=self.options.step_timeout)
+        program = HostProgram(host.name, resources, mode, mask=self.mask, step_timeout=self.options.step_timeout)
         return program.run(partial(self._execute, host))
 
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:

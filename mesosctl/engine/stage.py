@@ -14,7 +14,7 @@ from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import Run
 from mesosctl.frozen import frozen
 from mesosctl.model import Host, Role
-from mesosctl.resources.program import Mode
+from mesosctl.resources.program import RESTARTS, Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
@@ -120,7 +120,8 @@ class StageRun:
 
         def ask(host: Host) -> None:
             self.run.at(host, self.name)
-            members[host.name] = rolling.member(self.run.dry_run(host, self.resources[host.name]))
+            resources = rolling.deciding(self.resources[host.name])
+            members[host.name] = rolling.member(self.run.dry_run(host, resources, RESTARTS))
 
         self.run.on_hosts(self.name, hosts, ask, told=False)
         return {host.name: members[host.name] for host in hosts if host.name in members}

@@ -12,16 +12,42 @@ source_options() {
 	esac
 }
 
-# missing MANAGER NAMES: prints those packages that are not installed. With rpm, what another package provides is there.
-missing() {
-	case $1 in
-	apt) _have=$(dpkg-query -W -f='${db:Status-Status} ${Package}\n${db:Status-Status} ${Package}=${Version}\n' $(printf '%s\n' $2 | cut -d = -f 1) 2>/dev/null | sed -n 's/^installed //p') ;;
-	*) _have=$(rpm -q --qf '%{NAME}\n%{NAME}-%{VERSION}\n%{NAME}-%{VERSION}-%{RELEASE}\n' $2 2>/dev/null) ;;
-	esac
+# read_installed MANAGER NAMES: sets installed, the lines that the package manager prints about these packages.
+read_installed() {
+	if [ "$1" != apt ]; then
+		installed=$(rpm -q --qf '%{NAME}\n%{NAME}-%{VERSION}\n%{NAME}-%{VERSION}-%{RELEASE}\n' $2 2>/dev/null) || :
+		return
+	fi
+	_unversioned=
+	for _name in $2; do _unversioned="$_unversioned ${_name%%=*}"; done
+	installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}\n${db:Status-Status} ${Package}=${Version}\n' $_unversioned 2>/dev/null) || :
+}
+
+# find_absent MANAGER NAMES: sets absent, those packages that are not installed. With rpm, what another package provides
+# is there.
+find_absent() {
+	if [ -n "$has_changed" ] || [ -z "${all_packages-}" ]; then
+		read_installed "$1" "$2"
+	elif [ -z "${installed+read}" ]; then
+		read_installed "$1" "$all_packages"
+	fi
+	absent=
 	for _name in $2; do
-		case "$nl$_have$nl" in *"$nl$_name$nl"*) continue ;; esac
-		[ "$1" != apt ] && rpm -q --whatprovides "$_name" >/dev/null 2>&1 || printf '%s ' "$_name"
+		case "$1:$nl$installed$nl" in
+		apt:*"${nl}installed $_name$nl"*) continue ;;
+		apt:*) ;;
+		*"$nl$_name$nl"*) continue ;;
+		*) ! rpm -q --whatprovides "$_name" >/dev/null 2>&1 || continue ;;
+		esac
+		absent="${absent:+$absent }$_name"
 	done
+}
+
+# missing MANAGER NAMES: prints those packages that are not installed now, each followed by a blank. For a subshell.
+missing() {
+	all_packages=
+	find_absent "$1" "$2"
+	printf %s "${absent:+$absent }"
 }
 
 # manage MANAGER ARGUMENTS…: the package manager without questions; it fails at once if another one has its lock.
@@ -135,11 +161,49 @@ mend() {
 		fail "$1" "dpkg was interrupted and cannot be mended$_late" "$_out"
 }
 
-# packages INDEX MANAGER NAMES SPARED NOTIFY: SPARED are the packages that may go for it.
+# find_companions ARGUMENTS…: those of `packages`. Sets companions, the absent packages of later resources. Their
+# services are notified now, before the change.
+find_companions() {
+	_index=$1 _manager=$2 _own=$3 companions=
+	shift 5
+	while [ $# -gt 1 ]; do
+		find_absent "$_manager" "$1"
+		[ -z "$absent" ] || notify "$_index" "$2"
+		for _name in $absent; do
+			case " $_own $companions " in *" $_name "*) ;; *) companions="${companions:+$companions }$_name" ;; esac
+		done
+		shift 2
+	done
+}
+
+# add_with_companions INDEX MANAGER NAMES SPARED: one transaction for all of them, since each costs seconds whatever it
+# installs. Sets early, the packages that their own resources have yet to report.
+add_with_companions() {
+	[ -n "$companions" ] || return 1
+	say "$1" begin "along with $companions"
+	for _name in $companions; do record "package $_name" || unwritten "$1" $S/manifest; done
+	early="${early-} $companions"
+	add "$1" "$2" "$3 $companions" "$4" && return
+	for _name in $(missing "$2" "$companions"); do forget "$1" "package $_name"; done
+	[ -z "$_late" ] || not_added "$1" "$2" "$3"
+	return 1
+}
+
+# say_installed INDEX NAMES: the result of a resource that has all its packages.
+say_installed() {
+	_new=
+	for _name in $2; do
+		case "${early-} " in *" $_name "*) _new="$_new $_name" ;; esac
+	done
+	if [ -n "$_new" ]; then say "$1" changed "install$_new"; else say "$1" ok; fi
+}
+
+# packages INDEX MANAGER NAMES SPARED NOTIFY [LATER_NAMES NOTIFY]…: SPARED are the packages that may go for it. If it
+# fails together with those of later resources, it is tried alone, so that the right resource gets the error.
 packages() {
-	_need=$(missing "$2" "$3")
-	if [ -z "$_need" ]; then say "$1" ok; return; fi
-	_need=${_need% }
+	find_absent "$2" "$3"
+	_need=$absent
+	if [ -z "$_need" ]; then say_installed "$1" "$3"; return; fi
 	notify "$1" "$5"
 	if [ "$w" = 0 ]; then
 		_gone=
@@ -161,7 +225,8 @@ packages() {
 		fi
 	fi
 	for _name in $_need; do record "package $_name" || unwritten "$1" $S/manifest; done
-	if ! add "$1" "$2" "$_need" "$4"; then
+	find_companions "$@"
+	if ! add_with_companions "$1" "$2" "$_need" "$4" && ! add "$1" "$2" "$_need" "$4"; then
 		[ "$_fresh$_late" = 0 ] || not_added "$1" "$2" "$_need"
 		apt_update "$1"
 		add "$1" "$2" "$_need" "$4" || not_added "$1" "$2" "$_need"

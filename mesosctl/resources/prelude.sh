@@ -2,7 +2,8 @@
 #
 # Set by the head of the program: n (nonce of result lines), w (1: change, 0: dry run), d (1: send old content for
 # diffs), hush (1: not of this resource, its content is secret), dirty (services that an earlier stage of a dry run would
-# restart), limit (seconds a step may take).
+# restart), limit (seconds a step may take), all_paths and all_packages (those of all its resources: one process reads
+# their state, which holds until the program changes something).
 # S holds what is needed to undo everything: `manifest` (a line for each thing done), `original/` (what files held before)
 # and `dirty/` (services whose process has not read its present configuration); and a log, `changes`. A later release that
 # keeps other notes there puts a file `format` beside them.
@@ -14,6 +15,8 @@ told=
 hush=
 marks=
 clock=
+has_changed=
+unread_paths=1
 umask 077
 LC_ALL=C
 export LC_ALL
@@ -25,7 +28,7 @@ cd /
 # has failed.
 say() {
 	told="$told$n $1 $2 ${3-}$nl"
-	case $2 in begin) note_step "$1"; speak ;; failed) speak ;; changed) log_change "$1" ;; esac
+	case $2 in begin) note_step "$1"; speak ;; failed) speak ;; changed) has_changed=1; log_change "$1" ;; esac
 }
 
 # log_change INDEX: adds a line to the host's log of changes, which `mesosctl audit --all` reads: the time, `by` (run,
@@ -170,11 +173,16 @@ label() {
 # temporary PATH: sets t, the name that new content is written to.
 temporary() { t=${1%/*}/.${1##*/}.mesosctl-new; }
 
-# files PATHS: reads the state of all files and directories of a batch at once.
+# files PATHS: begins a batch of files and directories, and reads their state.
 files() {
+	tmps= placed=
+	if [ -z "$has_changed" ] && [ -n "${all_paths-}" ]; then
+		[ -n "$unread_paths" ] || return 0
+		set -- "$all_paths"
+		unread_paths=
+	fi
 	sums=$(sha256sum $1 2>/dev/null)
 	stats=$(stat -L -c '%a %U:%G %n' $1 2>/dev/null)
-	tmps= placed=
 }
 
 # same MODE OWNER PATH: succeeds if mode and owner are right, according to `files`.

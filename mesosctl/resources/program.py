@@ -1,9 +1,9 @@
 """Turns resources into one POSIX-sh program; `mesosctl.resources.reader` makes results of the lines it prints.
 
 The program is what it needs of the prelude (`prelude.sh` and the other `*.sh` here) and one call for each resource
-inside `main() { … }; main </dev/null; exit`, so that a transfer that is cut off runs nothing. Consecutive files and
-directories are checked with one `sha256sum` and one `stat`; only differences cost further processes. Result lines begin
-with a random nonce, because login shells print what they like:
+inside `main() { … }; main </dev/null; exit`, so that a transfer that is cut off runs nothing. All files and
+directories are checked with one `sha256sum` and one `stat`, and all packages with one query; only differences cost
+further processes. Result lines begin with a random nonce, because login shells print what they like:
 
     NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
     NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS
@@ -79,10 +79,13 @@ class Mode:
     """Undo the resources instead of applying them."""
     diff: bool = False
     """Send old content, so that diffs can be made."""
+    only_restarts: bool = False
+    """A dry run that only has to tell which services would restart. Others may be reported as up to date."""
 
 
 PLAN = Mode(write=False, diff=True)
 APPLY = Mode(write=True)
+RESTARTS = Mode(write=False, only_restarts=True)
 
 
 @frozen(kw_only=True)
@@ -125,7 +128,9 @@ def compile_program(
     managed = [item.path for item in resources if isinstance(item, Directory) and item.entries]
     if managed and not mode.revert:
         body.append(f"managed={_q(' '.join(managed))}\n")
-    body += _steps(resources, mode.revert)
+    if mode.only_restarts:
+        body.append("only_restarts=1\n")
+    body += _steps_back(resources) if mode.revert else _steps(resources)
     return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
 
 
@@ -177,19 +182,43 @@ def _prelude(called: frozenset[str]) -> str:
     return statements + "".join(text for name, text in functions.items() if name in needed)
 
 
-def _steps(resources: Sequence[Resource], revert: bool) -> Iterator[str]:
-    indexed = list(enumerate(resources))
-    if revert:
-        # Services that only read the configuration of others (a running Docker) are restarted once all of it is undone.
-        readers = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
-        own = [item for item in reversed(indexed) if item not in readers]
-        yield from (_hushed(resource, f"{_revert(resource, index)}\n") for index, resource in [*own, *readers])
-        return
-    for batched, group in groupby(indexed, key=lambda item: isinstance(item[1], File | Directory)):
+def _steps(resources: Sequence[Resource]) -> Iterator[str]:
+    yield _head(resources)
+    for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
         if batched:
             yield from _batch([(index, item) for index, item in group if isinstance(item, File | Directory)])
-        else:
-            yield from (_hushed(resource, f"{_set(resource, index)}\n") for index, resource in group)
+            continue
+        for index, resource in group:
+            companions = _companions(resource, resources[index + 1 :]) if isinstance(resource, Packages) else ""
+            yield _hushed(resource, f"{_set(resource, index)}{companions}\n")
+
+
+def _head(resources: Sequence[Resource]) -> str:
+    """The paths and packages whose state is read at once."""
+    paths = [_path(item.path) for item in resources if isinstance(item, File | Directory)]
+    packages = [item for item in resources if isinstance(item, Packages)]
+    has_one_manager = len({item.manager for item in packages}) == 1
+    names = [name for item in packages for name in item.names] if has_one_manager else []
+    return f"all_paths={_q(' '.join(paths))} all_packages={_q(' '.join(names))}\n"
+
+
+def _companions(first: Packages, later: Sequence[Resource]) -> str:
+    """Further arguments of `packages`: the later packages that can share its transaction."""
+    source = (first.manager, first.proxy, first.local_source)
+    return "".join(
+        f" {_words(' '.join(item.names), _services(item))}"
+        for item in later
+        if isinstance(item, Packages) and item.may_go_early and (item.manager, item.proxy, item.local_source) == source
+    )
+
+
+def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
+    """Services that only read the configuration of others (a running Docker) are restarted once all of it is undone."""
+    indexed = list(enumerate(resources))
+    readers = [item for item in indexed if isinstance(item[1], Service) and item[1].only_if_installed]
+    own = [item for item in reversed(indexed) if item not in readers]
+    for index, resource in [*own, *readers]:
+        yield _hushed(resource, f"{_revert(resource, index)}\n")
 
 
 def _batch(batch: list[tuple[int, File | Directory]]) -> Iterator[str]:

@@ -43,15 +43,28 @@ restarts() {
 # name_exits: sets late and cause for a service that keeps exiting.
 name_exits() { late="the service keeps exiting" cause=keeps-ending; }
 
-# wait_ready SECONDS COMMAND MANAGER NAME NEEDS: asks every half second, until it is clear that the service keeps ending,
-# or that what it needs has been missing for 20 seconds. Sets late, which says why it was given up, and cause.
+# is_ready COMMAND
+is_ready() { (eval "$1") >/dev/null 2>&1; }
+
+# gets_ready COMMAND: whether it succeeds within a second.
+gets_ready() {
+	for _ in 1 2 3 4; do
+		sleep 0.25
+		! is_ready "$1" || return 0
+	done
+	return 1
+}
+
+# wait_ready SECONDS COMMAND MANAGER NAME NEEDS: asks until it is clear that the service keeps ending, or that what it
+# needs has been missing for 20 seconds. Sets late, which says why it was given up, and cause.
 wait_ready() {
 	[ -n "$2" ] || return 0
 	speak
 	_began=$(date +%s)
+	! is_ready "$2" || return 0
 	_end=$((_began + $1))
 	_before=$(restarts "$3" "$4")
-	until (eval "$2") >/dev/null 2>&1; do
+	until gets_ready "$2"; do
 		late="not ready within $1 seconds"
 		[ "$(date +%s)" -lt $_end ] || return 1
 		[ $(($(restarts "$3" "$4") - _before)) -lt 3 ] || { name_exits; return 1; }
@@ -62,7 +75,6 @@ wait_ready() {
 				return 1
 			fi
 		fi
-		sleep 0.5
 	done
 }
 
@@ -119,8 +131,30 @@ why() {
 	[ -z "$_faults" ] || printf '\n%s\n' "$_faults"
 }
 
-# service INDEX NAME MANAGER READY SECONDS OPTIONAL RESTART START MEMBER LOG NEEDS PORT
+# is_invoked NAME: succeeds if it is clear, without asking systemd, that a unit runs. Only then does it have this link.
+is_invoked() { [ -L "/run/systemd/units/invocation:$1.service" ]; }
+
+# starts_at_boot NAME: whether a unit is enabled. systemd is asked only if there is a link that could enable it.
+starts_at_boot() {
+	for _link in /etc/systemd/system/*.wants/"$1".service /etc/systemd/system/*.requires/"$1".service; do
+		if [ -L "$_link" ]; then systemctl is-enabled --quiet "$1"; return; fi
+	done
+	return 1
+}
+
+# may_restart NAME PORT: fails if it is clear, without asking systemd, that a service needs no restart. Nothing has to be
+# replaced at the port of a running unit.
+may_restart() {
+	case " $dirty " in *" $1 "*) return 0 ;; esac
+	if [ -e "$S/dirty/$1" ] || recorded "restarting $1"; then return 0; fi
+	[ "$2" != 0 ] && ! is_invoked "$1"
+}
+
+# service INDEX NAME MANAGER READY SECONDS OPTIONAL RESTART START MEMBER LOG NEEDS PORT: the head of a dry run sets
+# only_restarts if nothing else is of interest.
 service() {
+	if [ -n "${only_restarts-}" ] && [ -z "$9" ] && ! may_restart "$2" "${12}"; then say "$1" ok; return; fi
+	if [ "$6" = 1 ] && is_invoked "$2" && ! may_restart "$2" 0; then say "$1" ok; return; fi
 	unit "$2" "$3"
 	_others=
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
@@ -128,7 +162,7 @@ service() {
 		systemctl daemon-reload
 		unit "$2" "$3"
 	fi
-	if [ -n "$9" ]; then
+	if [ -n "$9" ] && [ "$w" = 0 ]; then
 		_member=
 		[ -z "$active$_others" ] || _member=$( (eval "$9") 2>/dev/null)
 		say "$1" member "$_member"
@@ -164,15 +198,17 @@ service() {
 		return
 	fi
 	[ -z "$_what" ] || say "$1" begin
-	# systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough
-	[ "$3" != systemd ] || [ -z "$stale$_do" ] || systemctl daemon-reload
 	if [ -n "$_enable" ]; then
 		record "enabled $2" || unwritten "$1" $S/manifest
+		# systemctl also reloads the units for that
 		_out=$(control "$3" enable "$2" 2>&1) || fail "$1" "cannot enable" "$_out"
+	elif [ "$3" = systemd ] && [ -n "$stale$_do" ]; then
+		# systemd does not notice a first drop-in by itself, so NeedDaemonReload is not enough
+		systemctl daemon-reload
 	fi
 	# what did not do its work before a restart that only a change makes need not do it after, if others are missing
 	_idle=
-	if [ "$_do$8" = restart0 ] && [ -n "$4" ] && ! (eval "$4") >/dev/null 2>&1; then
+	if [ "$_do$8" = restart0 ] && [ -n "$4" ] && ! is_ready "$4"; then
 		[ -n "${11}" ] && [ -z "$( (eval "${11}") 2>/dev/null)" ] || _idle=1
 	fi
 	if [ -n "$_do" ]; then
@@ -181,7 +217,7 @@ service() {
 		[ -z "$_others" ] || _out=$(dismiss "$2" "${12}" 2>&1) || fail "$1" "cannot stop process$_others" "$_out"
 		_out=$(control "$3" "$_do" "$2" 2>&1) || fail "$1" "cannot $_do" "$_out$nl$(why "$3" "$2" "${10}")"
 	fi
-	if [ -n "$_do" ] || { [ -n "$active" ] && [ "$8" = 1 ]; }; then
+	if [ -n "$_do" ] || { [ -n "$active" ] && [ "$8" = 1 ] && [ "$6" = 0 ]; }; then
 		if [ -n "$_idle" ]; then stays_up "$3" "$2"; else wait_ready "$5" "$4" "$3" "$2" "${11}"; fi ||
 			fail "$1" "$late" "$(why "$3" "$2" "${10}")"
 	fi
@@ -193,6 +229,7 @@ service() {
 # unservice INDEX NAME MANAGER BACK: stops and disables what was started and enabled here. BACK: 1 enables the units again
 # that the service has replaced.
 unservice() {
+	if ! recorded "started $2" && ! recorded "enabled $2"; then say "$1" ok; return; fi
 	unit "$2" "$3"
 	_replaced=
 	[ "$4" = 0 ] || _replaced=$(printf '%s\n' "$manifest" | sed -n "s/^replaced $2 //p")

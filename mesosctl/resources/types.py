@@ -159,6 +159,8 @@ class Packages(Resource):
     """Packages that may be removed for them. An installation that would remove any other fails."""
     local_source: str = ""
     """A folder on the host with a package source to be used instead of the host's own."""
+    may_go_early: bool = False
+    """They need none of the resources before them, so they may be installed in the transaction of earlier packages."""
 
     @property
     def id(self) -> str:
@@ -218,8 +220,8 @@ class Service(Resource):
     """A service that runs now and after a reboot.
 
     It is restarted if a resource that notifies it has changed since its process was started, also if an earlier,
-    interrupted run made the change. `ready` is a sh command that succeeds once the service is ready. It is tried every
-    half second for `ready_timeout` seconds after a start.
+    interrupted run made the change. `ready` is a sh command that succeeds once the service is ready. It is tried four
+    times a second for `ready_timeout` seconds after a start.
     """
 
     name: str

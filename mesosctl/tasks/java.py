@@ -18,7 +18,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     package = cluster.java.package if cluster.java.package != "auto" else default_package(facts)
     if not is_needed(cluster, host, facts) or package == "none" or not facts.package_manager:
         return []
-    return [Packages(names=(package,), manager=facts.package_manager, proxy=environment(cluster))]
+    return [Packages(names=(package,), manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
 
 
 def is_needed(cluster: Cluster, host: Host, facts: Facts) -> bool:

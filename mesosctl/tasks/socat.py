@@ -17,7 +17,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     proxy = cluster.proxy
     if not (proxy.http or proxy.https) or not proxy.tools.git or not facts.package_manager:
         return []
-    return [Packages(names=("socat",), manager=facts.package_manager, proxy=environment(cluster))]
+    return [Packages(names=("socat",), manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)]
 
 
 def may_be_old(facts: Facts) -> bool:

@@ -16,6 +16,7 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.engine import rolling
 from mesosctl.engine.failure_causes import classify_failure
 from mesosctl.engine.probe import TELL, script
 from mesosctl.facts import assumed
@@ -23,7 +24,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
 from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, read
 from mesosctl.report import Status
-from mesosctl.resources.program import APPLY, PLAN, Lock, Mode, assemble, compile_program
+from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import (
     Account,
@@ -129,6 +130,14 @@ def prepare(box: Box) -> str:
         "printf 'first\\nlast' >shared; chmod 0664 shared; printf '# c\\nSELINUX = enforcing\\nSELINUX=x\\n' >setting"
     )
     return box.snapshot("/srv/t")
+
+
+def test_files_are_read_again_after_an_earlier_resource_has_changed_them(box: Box) -> None:
+    first, second = (File(path=f"/srv/t/{name}", content="ours") for name in ("first", "second"))
+    box.run([first, second], APPLY)
+    spoil = Command(name="spoil", check="[ -e /srv/t/done ]", apply="echo theirs >/srv/t/second && : >/srv/t/done")
+    assert box.statuses([first, spoil, second], APPLY) == ["ok", "changed", "changed"]
+    assert box.statuses([first, spoil, second], APPLY) == ["ok"] * 3
 
 
 def test_set_again_and_take_back(box: Box) -> None:
@@ -400,6 +409,9 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
     def process() -> str:
         return box.sh("systemctl show -p MainPID --value testd")
 
+    def is_restart_foreseen(*files: Resource) -> bool:
+        return rolling.member(box.run([*files, Service(name="testd", port=1)], RESTARTS)).restarts
+
     try:
         assert box.statuses(service_example("1"), PLAN) == ["pending"] * 3
         assert box.statuses(service_example("1"), APPLY) == ["changed"] * 3
@@ -409,8 +421,11 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
         plan = box.run(service_example("2"), PLAN)
         assert plan.results[2].message == "restart"
         assert plan.members == {2: "leader"}
+        assert not is_restart_foreseen(service_example("1")[0])
+        assert is_restart_foreseen(service_example("2")[0])
         # an interrupted run wrote the file and did not come to the service
         box.run(service_example("2")[:1], APPLY)
+        assert is_restart_foreseen()
         assert box.statuses(service_example("2"), APPLY) == ["ok", "ok", "changed"]
         assert process() != first
         assert box.sh("cat /srv/t/read; systemctl is-enabled testd") == "2enabled\n"
@@ -570,6 +585,7 @@ END
 package ours 'Conflicts: theirs'
 package theirs 'Section: misc'
 package needy 'Depends: ours'
+package other 'Section: misc'
 echo 'deb [trusted=yes] file:/srv/t/packages ./' >/etc/apt/sources.list
 apt-get update
 """
@@ -577,10 +593,11 @@ apt-get update
 
 @pytest.fixture
 def source(box: Box) -> Iterator[None]:
-    """Packages come from a folder of the host only: `ours`, `theirs`, which excludes it, `needy`, which needs it."""
+    """Packages come from a folder of the host only: `ours`, `theirs`, which excludes it, `needy`, which needs it,
+    and `other`."""
     box.sh(OWN_SOURCE)
     yield
-    box.sh("dpkg --purge needy ours theirs; rm -r /etc/apt/sources.list* /var/lib/apt/lists")
+    box.sh("dpkg --purge needy other ours theirs; rm -r /etc/apt/sources.list* /var/lib/apt/lists")
     box.sh("mv /srv/aside/sources.list* /etc/apt; mv /srv/aside/lists /var/lib/apt; rmdir /srv/aside")
 
 
@@ -601,6 +618,28 @@ def test_an_installation_removes_only_what_it_may(box: Box, source: None) -> Non
     assert box.sh(f"{STATUS} theirs") == "installed"
     assert box.statuses([accepted], APPLY) == ["changed"]
     assert box.sh(f"{STATUS} ours") == "installed"
+
+
+def early(name: str, *notify: str) -> Packages:
+    return Packages(names=(name,), manager="apt", may_go_early=True, notify=notify)
+
+
+def test_later_packages_share_a_transaction_and_keep_their_own_results(box: Box, source: None) -> None:
+    box.sh("rm -f /var/log/apt/history.log")
+    resources = [OURS, Packages(names=("needy",), manager="apt"), early("other", "testd"), early("sed")]
+    assert box.statuses(resources, PLAN) == ["pending", "pending", "pending", "ok"]
+    results = box.run(resources, APPLY).results
+    assert [result.message for result in results.values()] == ["install ours", "install needy", "install other", ""]
+    assert box.sh("sed -n 's/^Commandline.*--no-remove //p' /var/log/apt/history.log") == "ours other\nneedy\n"
+    assert box.sh("ls /var/lib/mesosctl/dirty") == "testd\n"
+    assert box.statuses(resources, REVERT) == ["changed", "changed", "changed", "ok"]
+
+
+@ONE_SHELL
+def test_a_later_package_that_cannot_be_installed_fails_its_own_resource(box: Box, source: None) -> None:
+    reader = box.run([OURS, early("unknown")], APPLY)
+    assert [result.status for result in reader.results.values()] == [Status.CHANGED, Status.FAILED]
+    assert box.sh("grep ^package /var/lib/mesosctl/manifest") == "package ours\n"
 
 
 @ONE_SHELL

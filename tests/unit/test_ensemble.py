@@ -12,7 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.operations import ensemble
 from mesosctl.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
-from mesosctl.resources.program import APPLY, Mode
+from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved
 from mesosctl.tasks.zookeeper.members import changes
@@ -60,7 +60,7 @@ class Servers:
                     return
                 self._elect(host.name, self._members(resources))
 
-    def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:
+    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
         reader = ResultReader(resources, "n", mask=str)
         its = self.facts[host.name].zookeeper
         for index, item in enumerate(resources):

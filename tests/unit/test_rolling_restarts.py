@@ -13,7 +13,7 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
-from mesosctl.resources.program import APPLY, Mode
+from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import AroundRestart, File, Obstacle, Resource, Service
 
@@ -64,7 +64,7 @@ class Played:
         if host.name in self._broken and any(isinstance(item, Service) for item in resources):
             self.fail(host, stage, HostFailure(cause="resource", message="it does not start"))
 
-    def dry_run(self, host: Host, resources: Sequence[Resource]) -> ResultReader:
+    def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
         reader = ResultReader(resources, "n", mask=str)
         for index, item in enumerate(resources):
             due = host.name not in self._idle and (isinstance(item, Service) or item is KEEP)

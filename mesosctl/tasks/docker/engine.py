@@ -31,9 +31,10 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if names and facts.package_manager:
         found.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
     # The component `proxy` restarts the engine for a new proxy.
-    client = sh(facts.docker_engine.client or "docker")
-    service = facts.docker_engine.service
-    return [*found, Service(name=service, manager=facts.init, ready=f"{client} version >/dev/null", restart=False)]
+    engine = facts.docker_engine
+    has_just_answered = bool(engine.version)
+    ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
+    return [*found, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
 
 
 def found_engine(cluster: Cluster, facts: Facts) -> str:

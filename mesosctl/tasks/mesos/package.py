@@ -127,8 +127,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if runs_bundled(cluster, host, facts):
         python = python_of(facts)
         if python and python.package and facts.package_manager:
-            packages = Packages(names=(python.package,), manager=facts.package_manager, proxy=environment(cluster))
-            found.append(packages)
+            found.append(_of_system(cluster, facts, python.package))
         platform = platform_of(host, facts)
         ours = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
@@ -137,12 +136,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         bundle = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
         libraries = LIBRARIES.get(facts.package_manager)
         if libraries and runtime_of(cluster, source) == APACHE:
-            found.append(Packages(names=libraries, manager=facts.package_manager, proxy=environment(cluster)))
+            found.append(_of_system(cluster, facts, *libraries))
     elif isinstance(source, Clusterd) and facts.package_manager:
         names = (*LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
-        found.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
+        found.append(_of_system(cluster, facts, *names))
     if (cluster.secure or cluster.mesos.tls) and facts.package_manager:  # hosts query their own programs
-        found.append(Packages(names=("openssl",), manager=facts.package_manager, proxy=environment(cluster)))
+        found.append(_of_system(cluster, facts, "openssl"))
     found += _packages(cluster, source, host, facts) if isinstance(source, MesosPackages) else _no_packages(facts)
     if bundle:
         found += _release(bundle, CURRENT, _run_from_it(host))
@@ -151,6 +150,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if ours and source != "bundled":
         found += _release(ours, MARATHON_RELEASE, ("marathon",))
     return found + links(cluster, host, facts)
+
+
+def _of_system(cluster: Cluster, facts: Facts, *names: str) -> Packages:
+    """Packages from the host's own sources."""
+    return Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True)
 
 
 def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -18,8 +18,14 @@ TITLE = "Releases of Mesos"
 FORMER_LINK, FORMER_MARATHON = kept_copy(CURRENT), kept_copy(MARATHON_RELEASE)
 """Links to the releases from before an upgrade, until it is finalized."""
 
+# The loop spares most hosts the pipeline: nothing is outdated without two releases besides the present one.
 _OUTDATED = f"""\
 outdated() {{
+	others=0
+	for mark in {HOME}/*/.mesosctl-archive; do
+		[ "$mark" -ef {CURRENT}/.mesosctl-archive ] || others=$((others + 1))
+	done
+	[ $others -gt 1 ] || return 0
 	ls -td {HOME}/*/.mesosctl-archive 2>/dev/null | sed 's,/[^/]*$,,' |
 		grep -vxe {CURRENT} -e {HOME}/"$(readlink {CURRENT})" |
 		grep -vxe {MARATHON_RELEASE} -e {HOME}/"$(readlink {MARATHON_RELEASE})" | sed 1d |

@@ -30,7 +30,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if tarball := release(cluster, facts):
         source = archive_file(cluster, tarball)
         return [Archive(source=source, sha256=tarball.sha256, path=HOME, notify=("zookeeper",))]
-    return [Packages(names=(PACKAGE,), manager="apt", proxy=environment(cluster), notify=("zookeeper",))]
+    proxy = environment(cluster)
+    return [Packages(names=(PACKAGE,), manager="apt", proxy=proxy, notify=("zookeeper",), may_go_early=True)]
 
 
 def release(cluster: Cluster, facts: Facts) -> Tarball | None:
