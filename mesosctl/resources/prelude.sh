@@ -86,6 +86,7 @@ known_format() {
 	[ -e $S/format ] || return 0
 	_format=
 	read -r _format <$S/format || :
+	[ "$_format" != 2 ] || return 0 # as 1, but releases up to 0.3 refuse it
 	cause=unknown-format
 	fail lock "$S is in format $_format, which this release of mesosctl does not support"
 }
