@@ -18,13 +18,14 @@ from mesosctl.engine.run import Run
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters
 from mesosctl.inspection.disasters import Disaster
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.program import without_comments
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
 from mesosctl.tasks.mesos import interpreter
+from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
@@ -55,7 +56,7 @@ class ClusterStatus:
         of apps does not count."""
         return (
             not self.disasters
-            and all(works(host) for host in self.hosts)
+            and all(works(host) and not _lacks_a_volume(host) for host in self.hosts)
             and all(health is None or health.healthy for health in self.healths.values())
         )
 
@@ -94,6 +95,12 @@ def works(host: HostStatus) -> bool:
         and all(problem.cause != interpreter.PYTHON_REPLACED for problem in host.problems)
         and all(certificate.until > time.time() for certificate in host.certificates)
     )
+
+
+def _lacks_a_volume(host: HostStatus) -> bool:
+    """Such an agent still `works`, so that it can be patched, but the app of that volume cannot start."""
+    agent = host.standings.get(Role.AGENT)
+    return isinstance(agent, AgentState) and bool(agent.set_aside)
 
 
 def _document(host: HostStatus) -> dict[str, Any]:
