@@ -8,6 +8,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
 from mesosctl.tasks import certificate_expiry, components, ports
 from mesosctl.tasks.common import is_address
+from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.proxy import url as proxy_url
@@ -37,6 +38,7 @@ def program(cluster: Cluster, host: Host) -> str:
                 "apt_conf": _apt_conf(cluster, host),
                 "repositories": _docker_repository(cluster, host, "docker"),
                 "without_apt": _docker_repository(cluster, host, "auto"),
+                "from_epel": " ".join(acme.packages(cluster)) if host.has(Role.INGRESS) else "",
                 "bundle": "1" if cluster.bundle else "",
                 "data_folders": "\n".join(data_folders(cluster, host)),
                 "docker": "1" if host.has(Role.AGENT) else "",

@@ -6,7 +6,8 @@
 # text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), proxy_ca (certificates),
 # repositories (addresses besides the host's own
 # package sources) and without_apt (more of them, for hosts that have no apt), data_folders (a line each), docker (1:
-# Docker's data counts too) and bundle (1: packages come from a bundle, so no package source is tried).
+# Docker's data counts too), from_epel (packages that the RHEL family's own repositories lack) and bundle
+# (1: packages come from a bundle, so no package source is tried).
 
 # beside FUNCTION ARGUMENTS…: in the background, 64 at a time; each tells one line.
 _beside=0
@@ -50,6 +51,13 @@ fetch() {
 	if [ $_status = 0 ]; then tell source "$1"; return; fi
 	if [ $_status = 124 ]; then _said="no answer within 20 seconds"; fi
 	tell source "$1 $(printf '%s\n' "$_said" | sed -n 's/^E: Failed to fetch [^ ]* *//p; s/^curl: //p; /^no answer/p' | head -n 1 | grep . || echo failed)"
+}
+
+# look_for NAME: tells if dnf can read its repositories, and none has that package.
+look_for() {
+	! rpm -q --whatprovides "$1" >/dev/null 2>&1 || return 0
+	_offers=$(eval "$manager_proxy"; timeout 120 dnf -q --setopt='*.skip_if_unavailable=0' repoquery "$1" 2>/dev/null </dev/null) || return 0
+	[ -n "$_offers" ] || tell unoffered "$1"
 }
 
 # The first address of each server that packages come from; the servers of RHEL's own are known to an authority of theirs.
@@ -133,5 +141,8 @@ for _source in $([ "$bundle" = 1 ] || { sources; echo "$repositories"; }); do
 	_number=$((_number + 1))
 	beside fetch "$_source" $_number
 done
+if [ "$bundle" != 1 ] && [ ! -x /usr/lib/apt/apt-helper ]; then
+	for _name in $from_epel; do beside look_for "$_name"; done
+fi
 wait
 rm -rf "$_folder"

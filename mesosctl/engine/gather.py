@@ -173,6 +173,7 @@ class FactsReader(PrintedValues):
             names={name: tuple(addresses.split()) for name, addresses in self.pairs("name")},
             port_probes=dict(_knock(value) for value in self.all("knock")),
             sources=dict(self.pairs("source")),
+            unoffered_packages=tuple(self.all("unoffered")),
             time_service=self.first("time_service"),
             certificates=certificate_expiry.read(self.all("certificates")),
             replaced_python=self.first("python_replaced"),

@@ -118,6 +118,8 @@ class Facts:
     `unreachable`."""
     sources: Mapping[str, str] = field(default_factory=dict)
     """Addresses of package sources with their download errors, "" if there is none."""
+    unoffered_packages: tuple[str, ...] = ()
+    """Those that the host needs from EPEL, and that none of its repositories has."""
     time_service: str = ""
     """The unit of the time service and its state, e.g. `chronyd active`, "" if none is installed."""
     certificates: tuple[Expiry, ...] = ()

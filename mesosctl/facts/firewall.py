@@ -36,6 +36,9 @@ class Zone(NamedTuple):
     accepts_all: bool
     interfaces: tuple[str, ...]
     sources: tuple[str, ...]
+    services: tuple[str, ...] = ()
+    ports: tuple[str, ...] = ()
+    """Like the services, open to everybody in the zone: `9090/tcp`, `5000-5100/udp`."""
 
 
 @frozen(kw_only=True)
@@ -51,6 +54,8 @@ class FirewallFacts:
     zones: tuple[Zone, ...] = ()
     """Empty unless firewalld runs."""
     default_zone: str = "public"
+    service_ports: tuple[tuple[str, str], ...] = ()
+    """The zones' services, with each of their TCP ports or ranges. Only in the preflight check."""
     devices: Mapping[str, str] = field(default_factory=dict)
     """The network interface of each of the host's addresses."""
     firewalld_error: str = ""
@@ -81,6 +86,7 @@ def read(answer: PrintedValues) -> FirewallFacts:
         denied=frozenset(rule for rule, action in ufw_rules.items() if action.startswith(("deny", "reject"))),
         zones=zones,
         default_zone=answer.first("firewalld_default") or "public",
+        service_ports=tuple(answer.pairs("firewalld_service")),
         devices=dict(answer.pairs("device")),
         firewalld_error=answer.first("firewalld_error"),
         ufw=bool(answer.first("ufw")),
@@ -104,7 +110,14 @@ def _firewalld(lines: list[str]) -> tuple[tuple[Zone, ...], list[FirewallRule]]:
             key, _, value = line.strip().partition(":")
             settings.setdefault(zone, {})[key] = tuple(value.split())
     zones = tuple(
-        Zone(name, keys.get("target") == ("ACCEPT",), keys.get("interfaces", ()), keys.get("sources", ()))
+        Zone(
+            name=name,
+            accepts_all=keys.get("target") == ("ACCEPT",),
+            interfaces=keys.get("interfaces", ()),
+            sources=keys.get("sources", ()),
+            services=keys.get("services", ()),
+            ports=keys.get("ports", ()),
+        )
         for name, keys in settings.items()
     )
     return zones, rules

@@ -12,7 +12,12 @@ if [ "$firewall" = 1 ] || [ "$deep" = 1 ]; then
 		case $? in
 		0)
 			_active=1
-			printf '%s\n' "$_out" | sed -n "/^[^ 	]/s/^/$n firewalld /p; /^ *\(target\|interfaces\|sources\):\|^	rule /s/^/$n firewalld /p"
+			printf '%s\n' "$_out" | sed -n "/^[^ 	]/s/^/$n firewalld /p; /^ *\(target\|interfaces\|sources\|services\|ports\):\|^	rule /s/^/$n firewalld /p"
+			[ "$deep" != 1 ] || for _service in $(printf '%s\n' "$_out" | sed -n 's/^ *services://p' | tr ' ' '\n' | sort -u); do
+				_file=/etc/firewalld/services/$_service.xml
+				[ -f "$_file" ] || _file=/usr/lib/firewalld/services/$_service.xml
+				sed -n "/<port .*protocol=\"tcp\"/s/.* port=\"\([0-9][0-9-]*\)\".*/$n firewalld_service $_service \1/p" "$_file" 2>/dev/null
+			done
 			[ ! -f /etc/firewalld/firewalld.conf ] || while IFS='= ' read -r _key _value; do
 				[ "$_key" != DefaultZone ] || note firewalld_default "$_value"
 			done </etc/firewalld/firewalld.conf
