@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from mesosctl.marathon_model.field_table import CHANGE_SIZE
+
 Json = dict[str, Any]
 APP: Json = {"id": "/a", "cmd": "sleep 9999", "cpus": 0.001, "mem": 1, "portDefinitions": []}
 _ENTRY_BYTES = 1024
@@ -23,7 +25,7 @@ def _volume(name: str) -> Json:
     return {"containerPath": name, "mode": "RW", "persistent": {"size": 1}}
 
 
-def _hosts(length: int) -> str:
+def hosts(length: int) -> str:
     """A regular expression that lists hosts, and matches any."""
     return ("|".join(f"host-{number}" for number in range(length)))[: length - 3] + "|.*"
 
@@ -45,7 +47,7 @@ APP_FIELDS: dict[str, Callable[[int], Json]] = {
     "list_length": lambda count: {"labels": {f"L{number}": "x" for number in range(count)}},
     "name_length": lambda length: {"labels": {"L" * length: "x"}},
     "path_length": lambda length: {"portDefinitions": [{}], "healthChecks": [{"path": "/" * length}]},
-    "pattern_length": lambda length: {"constraints": [["hostname", "LIKE", _hosts(length)]]},
+    "pattern_length": lambda length: {"constraints": [["hostname", "LIKE", hosts(length)]]},
     "text_length": lambda length: {"labels": {"L": "x" * length}},
     "definition_size": lambda size: {"labels": _labels(size)},  # up to 4 KB less
     "volume_name": lambda size: {"container": {"type": "MESOS", "volumes": [_volume("v" * (size - len(APP["id"])))]}},
@@ -76,9 +78,16 @@ def _dependent_groups(pairs: int) -> Json:
 
 
 GROUPS: dict[str, Callable[[int], Json]] = {
+    "change_size": lambda count: {"id": "/g", "apps": _apps(count, "/g")},
     "total_apps": lambda count: {"id": "/g", "apps": _apps(count, "/g")},
     "total_groups": lambda count: {"id": "/g", "groups": [{"id": f"/g/g{number}"} for number in range(count - 1)]},
     "total_instances": lambda count: {"id": "/g", "apps": _apps(20, "/g", instances=count // 20, cpus=1000)},
     "total_dependencies": _dependent_groups,
 }
 """By the name of the limit: a group that takes this much of a total. The instances are too large to be launched."""
+
+
+def in_parts(items: list[Json]) -> list[list[Json]]:
+    """As many at a time as one request may change."""
+    size = CHANGE_SIZE.default
+    return [items[start : start + size] for start in range(0, len(items), size)]

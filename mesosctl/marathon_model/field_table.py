@@ -227,6 +227,15 @@ VOLUME_NAME = InputLimit(
     "The id and the name of a persistent volume together. With a UUID they name its directory.",
     is_fixed=True,
 )
+REQUEST_VALUES = InputLimit(
+    "request_values",
+    1_000_000,
+    LimitUnit.ITEMS,
+    "Values in the JSON of one request, counted by its commas and brackets.",
+)
+CHANGE_SIZE = InputLimit(
+    "change_size", 1000, LimitUnit.ITEMS, "Apps and pods that one request creates or changes. Groups count separately."
+)
 TOTAL_APPS = InputLimit("total_apps", 20_000, LimitUnit.ITEMS, "All apps and pods.")
 TOTAL_GROUPS = InputLimit("total_groups", 20_000, LimitUnit.ITEMS, "All groups.")
 TOTAL_INSTANCES = InputLimit("total_instances", 100_000, LimitUnit.INSTANCES, "Instances of all apps and pods.")
@@ -351,7 +360,7 @@ LIMIT_TABLES: dict[str, LimitTable] = {
 
 MARATHON_LIMITS: tuple[InputLimit, ...] = (
     *dict.fromkeys(limit for table in LIMIT_TABLES.values() for limit in table),
-    *(DEFINITION_SIZE, VOLUME_NAME),
+    *(DEFINITION_SIZE, VOLUME_NAME, REQUEST_VALUES, CHANGE_SIZE),
     *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_PATTERNS),
     *(TOTAL_JOBS, TOTAL_JOB_RUNS, TOTAL_SECRETS),
 )

@@ -20,7 +20,7 @@ from mesosctl.marathon_model import field_table
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
 from mesosctl.marathon_model.errors import Violation
-from mesosctl.marathon_model.group import Group, RunSpec, parent, run_specs, walk
+from mesosctl.marathon_model.group import Group, RunSpec, parent, run_specs, touched, walk
 from mesosctl.marathon_model.job import JobSpec
 from mesosctl.marathon_model.pod import Pod
 
@@ -60,6 +60,28 @@ def tree_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]
     if new is old:
         return []
     return _total_excess(old, new, limits) or list(islice(_changed_excess(old, new, limits), _MOST_REPORTED))
+
+
+def change_excess(old: Group, new: Group, limits: ServerLimits) -> list[Violation]:
+    """The violation, if any, of storing this change in one step. What is unchanged must be the same object in both.
+
+    Removals do not count: whatever is stored can be deleted.
+    """
+    specs = sum(after is not None for _, after in touched(old, new).values())
+    known = {group.id: group.dependencies for group in walk(old)}
+    groups = sum(known.get(group.id) != group.dependencies for group in walk(new))
+    size, limit = max(specs, groups), field_table.CHANGE_SIZE
+    if size <= limits.of(limit):
+        return []
+    return [Violation("/", f"this change {limits.refusal(limit, size)}", Code.OVER_LIMIT, "make it in several parts")]
+
+
+def request_excess(body: bytes, limits: ServerLimits) -> list[Violation]:
+    """The violation, if any, of decoding this JSON, which nothing can interrupt."""
+    values, limit = sum(map(body.count, (b",", b"[", b"{"))), field_table.REQUEST_VALUES
+    if values <= limits.of(limit):
+        return []
+    return [Violation("/", f"this request {limits.refusal(limit, values)}", code=Code.OVER_LIMIT)]
 
 
 def room_for_one_more(limit: InputLimit, count: int, limits: ServerLimits) -> list[Violation]:

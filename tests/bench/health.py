@@ -137,8 +137,8 @@ def marathon(folder: Path, agents: int, apps: int, *, with_limits: bool = False)
         try:
             with noted(folder):
                 marathons.start_leading(program, "--disable_ha")
-            group = {"id": marathons.GROUP, "apps": [marathons.app(f"app-{number}") for number in range(apps)]}
-            program.change("PUT", "/v2/groups", group)
+            for part in at_limits.in_parts([marathons.app(f"{marathons.GROUP}/app-{n}") for n in range(apps)]):
+                program.change("PUT", "/v2/apps", part)
             for limit in MARATHON_LIMITS if with_limits else ():
                 if limit.name in LIMITS_OF_APPS:
                     id = f"/limits/{limit.name.replace('_', '-')}"

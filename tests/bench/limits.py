@@ -32,7 +32,7 @@ AGENTS = 100
 DEFAULTS = {limit.name: limit.default for limit in MARATHON_LIMITS}
 ON_A_REAL_AGENT = ("health_checks", "check_timeout", "path_length", "volumes", "volume_name")
 """Checks need a port on this machine, and volumes a disk. The other rows have simulated agents."""
-_EXCESS = {"definition_size": 8192, "total_instances": 20, "total_dependencies": 100}
+_EXCESS = {"definition_size": 8192, "total_instances": 20}
 """The least by which input can be over these limits; 1 for the others."""
 _FLAGS = ("--disable_ha", "--mesos_role", "bench", "--mesos_authentication_principal", "bench")
 _RUNS_PER_JOB = 100
@@ -65,17 +65,62 @@ def _job_runs(count: int) -> list[Request]:
     return requests
 
 
-_ONE_BY_ONE: dict[str, Callable[[int], list[Request]]] = {
+def _apps(count: int) -> list[Request]:
+    """The last request adds one app, as in the functions below."""
+    *apps, last = at_limits.GROUPS["total_apps"](count)["apps"]
+    return [Request("PUT", "/v2/apps", part) for part in (*at_limits.in_parts(apps), [last])]
+
+
+def _groups(count: int) -> list[Request]:
+    size = DEFAULTS["change_size"]
+    parents = [f"/g{number}" for number in range((count - 1) // size)]
+    trees = [{"id": id, "groups": [{"id": f"g{number}"} for number in range(size - 1)]} for id in parents]
+    return [Request("POST", "/v2/groups", tree) for tree in (*trees, {"id": "/last"})]
+
+
+def _dependencies(pairs: int) -> list[Request]:
+    first, second = at_limits.GROUPS["total_dependencies"](pairs - 1)["groups"]
+    last = {**at_limits.APP, "instances": 0, "dependencies": [first["apps"][0]["id"]]}
+    return [
+        Request("POST", "/v2/groups", first),
+        Request("POST", "/v2/groups", second),
+        Request("POST", "/v2/apps", last),
+    ]
+
+
+def _patterns(characters: int) -> list[Request]:
+    length = 1000
+    rules = [
+        [["hostname", "LIKE", f"{number:04}|{at_limits.hosts(length - 5)}"]]
+        for number in range(characters // length + 1)
+    ]
+    apps = [{**at_limits.APP, "id": f"/a{number}", "constraints": rule} for number, rule in enumerate(rules)]
+    return [Request("PUT", "/v2/apps", apps[:-1]), Request("POST", "/v2/apps", apps[-1])]
+
+
+def _values(count: int) -> list[Request]:
+    """Empty lists in a field that Marathon ignores are the most expensive values."""
+    lists = count // 2 - 10
+    return [Request("PUT", "/v2/apps/a", {**at_limits.APP, "_x": [[]] * number}) for number in (lists, lists + 20)]
+
+
+_IN_SEVERAL: dict[str, Callable[[int], list[Request]]] = {
     "total_jobs": lambda count: [Request("POST", "/v1/jobs", at_limits.job(f"j{n}")) for n in range(count)],
     "total_job_runs": _job_runs,
+    "total_secrets": lambda count: [Request("PUT", f"/v2/secrets/s{n}", {"value": "x"}) for n in range(count)],
+    "total_apps": _apps,
+    "total_groups": _groups,
+    "total_dependencies": _dependencies,
+    "total_patterns": _patterns,
+    "request_values": _values,
 }
-ROWS = (*at_limits.APP_FIELDS, "containers", *at_limits.GROUPS, *_ONE_BY_ONE)
+ROWS = tuple(dict.fromkeys((*at_limits.APP_FIELDS, "containers", *at_limits.GROUPS, *_IN_SEVERAL)))
 
 
 def requests_for(limit: str, amount: int) -> tuple[list[Request], Request]:
     """The requests that reach this amount, and one that would then exceed it."""
-    if limit in _ONE_BY_ONE:
-        *within, beyond = _ONE_BY_ONE[limit](amount + 1)
+    if limit in _IN_SEVERAL:
+        *within, beyond = _IN_SEVERAL[limit](amount + 1)
         return within, beyond
     return [_definition(limit, amount)], _definition(limit, amount + _EXCESS.get(limit, 1))
 
@@ -111,7 +156,9 @@ def start_capped(marathon: Marathon, folder: Path, flags: Sequence[str]) -> None
 
 def measure(folder: Path, limit: str, amount: int) -> Cost:
     """Marathon's cost with this limit set to `amount`."""
-    flags = _FLAGS if amount == DEFAULTS[limit] else (*_FLAGS, "--limits", f"{limit}={amount}")
+    flags: tuple[str, ...] = _FLAGS if amount == DEFAULTS[limit] else (*_FLAGS, "--limits", f"{limit}={amount}")
+    (folder / "keys").write_text("k" * 32)
+    flags += ("--secret_keys", str(folder / "keys"))
     within, beyond = requests_for(limit, amount)
     with master_port(folder, limit) as port:
         marathon = Marathon(folder, f"{HOST}:{port}", f"file://{folder / 'state'}")

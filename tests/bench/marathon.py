@@ -17,6 +17,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from tests import at_limits
 from tests.bench.master import LIMIT, Master, SwarmProcesses, wait_until
 from tests.bench.processes import cpu_seconds, megabytes
 from tests.integration.marathon import Marathon, site
@@ -62,9 +63,9 @@ def simulated(folder: Path, store: str, flags: tuple[str, ...], size: tuple[int,
         wait_until(lambda: swarm.registered == agents)
         start_leading(marathon, *flags)
         start, cpu = time.monotonic(), cpu_seconds(marathon.pid)
-        group = {"id": GROUP, "apps": [app(f"app-{number}", instances) for number in range(apps)]}
-        marathon.change("PUT", "/v2/groups", group)
-        found["all apps posted as one group"] = time.monotonic() - start
+        for part in at_limits.in_parts([app(f"{GROUP}/app-{number}", instances) for number in range(apps)]):
+            marathon.change("PUT", "/v2/apps", part)
+        found["all apps posted"] = time.monotonic() - start
         wait_until_deployed(marathon)
         found["all tasks running"] = time.monotonic() - start
         found["all tasks running, CPU of Marathon"] = cpu_seconds(marathon.pid) - cpu

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterable, Iterator
+from functools import partial
 from pathlib import Path
 
 import msgspec.inspect as types
@@ -13,7 +14,7 @@ import pytest
 
 from mesosctl import patterns
 from mesosctl.limits import InputLimit, LimitUnit, ServerLimits, parse_limits
-from mesosctl.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, with_instances
+from mesosctl.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, put, with_instances
 from mesosctl.marathon_model.field_table import LIMIT_TABLES, MARATHON_LIMITS
 from mesosctl.marathon_model.job import JobSpec
 from mesosctl.marathon_model.validation_limits import excess
@@ -22,6 +23,7 @@ from mesosctl.runtime.http import server
 from mesosctl.runtime.marathon.api import conventions
 from mesosctl.runtime.marathon.jobs.runner import MOST_ACTIVE_RUNS
 from tests import at_limits
+from tests.calls import calls
 from tests.unit.expected_files import assert_same
 from tests.unit.marathon_api import Api, api_test, serving
 
@@ -111,6 +113,42 @@ def test_a_total_is_applied_to_the_whole_tree(name: str) -> None:
             assert (await api("PUT", "/v2/groups", at_limits.GROUPS[name](100))).status == 200
 
     asyncio.run(check())
+
+
+def test_only_what_a_request_creates_or_changes_counts_as_its_size() -> None:
+    async def check() -> None:
+        async with serving("--limits", "change_size=10") as api:
+            for count in (10, 20, 30):
+                assert (await api("PUT", "/v2/groups?force=true", at_limits.GROUPS["total_apps"](count))).status == 200
+            refused = await api("PUT", "/v2/groups?force=true", at_limits.GROUPS["total_groups"](13))
+            assert (refused.status, b"the limit 'change_size' is 10" in refused.body) == (422, True)
+            assert (await api("DELETE", "/v2/groups/g?force=true")).status == 200
+
+    asyncio.run(check())
+
+
+def test_a_request_with_too_many_values_is_refused_before_it_is_decoded() -> None:
+    async def check() -> None:
+        async with serving("--limits", "request_values=100") as api:
+            refused = await api("POST", "/v2/apps", {**at_limits.APP, "_x": [[]] * 50})
+            assert (refused.status, b"the limit 'request_values' is 100" in refused.body) == (422, True)
+            assert (await api("POST", "/v2/apps", {**at_limits.APP, "_x": [[]] * 40})).status == 201
+
+    asyncio.run(check())
+
+
+def test_the_event_loop_only_skims_the_stored_apps_when_one_is_added() -> None:
+    """Checking and planning take dozens of calls for each of them, which would keep `/ping` waiting."""
+
+    async def calls_in_the_loop(stored: int) -> int:
+        async with serving() as api:
+            assert (await api("PUT", "/v2/groups", at_limits.GROUPS["total_apps"](stored))).status == 200
+            marathon, added = api.context.marathon, parse_app({**at_limits.APP, "id": "/g/new"})
+            planned = marathon.plan_update(marathon.root, put(marathon.root, added))
+            return calls(partial(marathon.commit_update, planned, force=False))
+
+    asyncio.run(calls_in_the_loop(1))  # fills caches
+    assert asyncio.run(calls_in_the_loop(900)) - asyncio.run(calls_in_the_loop(100)) < 3 * 800
 
 
 @pytest.mark.parametrize("kind", ["app", "pod", "job"])

@@ -99,7 +99,7 @@ def test_many_apps_are_validated_outside_the_event_loop(monkeypatch: pytest.Monk
         assert threads
         assert threading.main_thread() not in threads
         assert (await api("POST", "/v2/apps", {"id": "/one", "cmd": "x", "instances": 0})).status == 201
-        assert threading.main_thread() in threads
+        assert threading.main_thread() not in threads
         assert len(api.context.marathon.apps) == 401
 
     api_test(check)()

@@ -1,12 +1,14 @@
 """The one path from a requested change to its verdict. Every route that writes a definition takes it.
 
-    whose ids? → edits (parse, limits, validate) → rights → names → secrets → plan → store
+    whose ids? → edits (parse, limits, validate) → rights → names → plan → secrets → locks → store
 
 A real change ends at the first refusal. A dry run collects the refusals, and reviews the plan instead of storing it.
+The steps up to the plan take time in proportion to the tree, so they run in another thread.
 """
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import AsyncIterator, Callable, Collection, Sequence
 from contextlib import asynccontextmanager
 from functools import partial
@@ -30,9 +32,9 @@ from mesosctl.marathon_model.edits import Edit, TreeDraft
 from mesosctl.marathon_model.group import find_spec, touched
 from mesosctl.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
 from mesosctl.marathon_model.review import ChangeReview
-from mesosctl.marathon_model.validation_limits import tree_excess
+from mesosctl.marathon_model.validation_limits import change_excess, tree_excess
 from mesosctl.runtime.http.audit import log_now
-from mesosctl.runtime.marathon.api.context import Context, beside, caller, flag
+from mesosctl.runtime.marathon.api.context import Context, caller, flag
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
 from mesosctl.runtime.marathon.api.never_root import with_never_root
 from mesosctl.runtime.marathon.api.rights import (
@@ -64,6 +66,13 @@ class Rehearsed(NamedTuple):
     restarted: Collection[str] = ()
 
 
+class _Prepared(NamedTuple):
+    draft: TreeDraft
+    planned: PlannedUpdate
+    checks: list[_Check]
+    """Those that are left for the event loop."""
+
+
 class TreeAdmission:
     """Admits the changes of apps, pods and groups that one request asks for."""
 
@@ -74,15 +83,11 @@ class TreeAdmission:
 
     async def deploy(self, *edits: Edit) -> Deployed:
         """Make a change, and return once it is stored. Raises its first refusal."""
-        restart = _restarts(edits)
         async with self._turn():
-            draft = await self._drafted(edits)
-            deployment = self._context.marathon.update_root(
-                lambda root: self._checked(root, draft.tree, restart),
-                force=self._force,
-                restart=restart,
-                by=caller(self._request),
-            )
+            draft, planned, checks = await self._prepared(edits)
+            for check in checks:
+                check()
+            deployment = self._context.marathon.commit_update(planned, force=self._force, by=caller(self._request))
         log_now(self._request)  # the change is made even if the client does not wait for the answer
         await self._context.writer.flush()
         return Deployed(deployment, draft.written)
@@ -90,30 +95,26 @@ class TreeAdmission:
     async def plan(self, *edits: Edit) -> Deployment:
         """The deployment that `deploy` would start once no other one is in its way. Raises its first refusal."""
         async with self._turn():
-            draft = await self._drafted(edits)
-            root = self._context.marathon.root
-            return self._context.marathon.plan_update(root, self._checked(root, draft.tree), force=True).deployment
+            _, planned, checks = await self._prepared(edits)
+            for check in checks:
+                check()
+            self._context.marathon.overridden_by(planned.deployment, force=True)
+            return planned.deployment
 
     async def rehearse(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> Rehearsed:
         """Take the path of `deploy` from this tree, and tell `review` of every refusal."""
         own = [edit for edit in edits if self._passes(partial(self._require_own, [edit]), review, edit.id)]
+        only_id = edits[0].id if len(edits) == 1 else ""
         async with self._turn():
-            draft = await beside(self._request, lambda: self._drafted_in_part(root, own, review))
-        only_id, restart = edits[0].id if len(edits) == 1 else "", _restarts(own)
-        try:
-            new = self._completed(root, draft.tree)
-        except ModelError as error:
-            review.refuse(error, only_id)
-            return Rehearsed(root)
-        for check in self._checks(root, new, restart):
+            new, deployment = await asyncio.to_thread(self._prepared_in_part, root, own, review, only_id)
+            checks = await asyncio.to_thread(self._checks_of_state, root, new, own)
+        for check in checks:
             self._passes(check, review, only_id)
-        planned = self._planned(root, new, restart, review, only_id)
-        if planned is None:
+        if deployment is None or not self._is_unlocked(deployment, review, only_id):
             return Rehearsed(new)
-        review.overridden += planned.overridden
-        actions = (action for step in planned.deployment.steps for action in step.actions)
+        actions = (action for step in deployment.steps for action in step.actions)
         restarted = [action.app for action in actions if action.name == "RestartApplication"]
-        return Rehearsed(planned.deployment.target, restarted)
+        return Rehearsed(deployment.target, restarted)
 
     def cancel(self, id: str) -> Deployment | None:
         """Cancel a deployment as `Marathon.cancel` does, if the caller may bring back what it has replaced."""
@@ -140,33 +141,51 @@ class TreeAdmission:
         """This comes first, because other errors could tell about another group's definitions."""
         require_own(self._request, [edit.id for edit in edits if edit.id])
 
-    async def _drafted(self, edits: Sequence[Edit]) -> TreeDraft:
-        """The edits on top of the present tree. A long request is read in another thread, while the tree can change."""
+    async def _prepared(self, edits: Sequence[Edit]) -> _Prepared:
+        """The edits on top of the present tree. A cancellation or a kill can change that while the thread works."""
         self._require_own(edits)
-
-        def drafted(root: Group) -> TreeDraft:
-            draft = self._draft(root)
-            for edit in edits:
-                draft.apply(edit)
-            return draft
-
         root = self._context.marathon.root
-        draft = await beside(self._request, lambda: drafted(root))
-        return draft if self._context.marathon.root is root else drafted(self._context.marathon.root)
+        try:
+            prepared = await asyncio.to_thread(self._prepared_from, root, edits)
+        except Exception:
+            if self._context.marathon.root is root:
+                raise
+        else:
+            if self._context.marathon.root is root:
+                return prepared
+        return self._prepared_from(self._context.marathon.root, edits)
 
-    def _drafted_in_part(self, root: Group, edits: Sequence[Edit], review: ChangeReview) -> TreeDraft:
+    def _prepared_from(self, root: Group, edits: Sequence[Edit]) -> _Prepared:
         draft = self._draft(root)
+        for edit in edits:
+            draft.apply(edit)
+        new = self._completed(root, draft.tree)
+        for check in self._checks_of_rights(root, new):
+            check()
+        return _Prepared(draft, self._planned(root, new, edits), self._checks_of_state(root, new, edits))
+
+    def _prepared_in_part(
+        self, root: Group, edits: Sequence[Edit], review: ChangeReview, id: str
+    ) -> tuple[Group, Deployment | None]:
+        """The same for a dry run: the tree with the edits that are valid, and its deployment if it has one."""
+        draft, new = self._draft(root), root
         review.apply(draft, edits)
-        return draft
+        try:
+            new = self._completed(root, draft.tree)
+            for check in self._checks_of_rights(root, new):
+                self._passes(check, review, id)
+            return new, self._planned(root, new, edits).deployment
+        except ModelError as error:
+            review.refuse(error, id)
+            return new, None
+
+    def _planned(self, old: Group, new: Group, edits: Sequence[Edit]) -> PlannedUpdate:
+        planned = self._context.marathon.plan_update(old, new, restart=_restarts(edits))
+        _refuse(change_excess(old, planned.deployment.target, self._context.setup.limits))
+        return planned
 
     def _draft(self, root: Group) -> TreeDraft:
         return TreeDraft(root, self._context.setup, self._context.archive, self._context.flags.max_apps)
-
-    def _checked(self, old: Group, drafted: Group, restart: Collection[str] = ()) -> Group:
-        new = self._completed(old, drafted)
-        for check in self._checks(old, new, restart):
-            check()
-        return new
 
     def _completed(self, old: Group, drafted: Group) -> Group:
         """The tree with its service ports. The limits come first, because they bound the work of all other checks."""
@@ -176,12 +195,22 @@ class TreeAdmission:
         flags = self._context.flags
         return assign_service_ports(old, drafted, flags.local_port_min, flags.local_port_max)
 
-    def _checks(self, old: Group, new: Group, restart: Collection[str]) -> list[_Check]:
-        checks = self._checks_of_rights(old, new)
+    def _checks_of_state(self, old: Group, new: Group, edits: Sequence[Edit]) -> list[_Check]:
+        """These depend on more than the tree, so nothing may happen between them and the change.
+
+        Only who may use a secret learns if it exists.
+        """
+        changed, restart = touched(old, new), _restarts(edits)
+        replaced = [find_spec(new, id) for id in restart]
+        login = limited_login(self._request)
+        for before, after in changed.values():
+            is_replaced = after and after.secrets and (before is None or not same_config(before, after))
+            if after and is_replaced and not (login and foreign_secrets(login, secret_sources(after))):
+                replaced.append(after)
+        checks: list[_Check] = []
         if self._force:
-            ids = [*touched(old, new), *restart]
-            checks.append(partial(require_override, self._request, self._context.marathon, ids))
-        return [*checks, partial(self._require_secrets, old, new, restart)]
+            checks.append(partial(require_override, self._request, self._context.marathon, [*changed, *restart]))
+        return [*checks, partial(self._require_secrets, replaced)]
 
     def _checks_of_rights(self, old: Group, new: Group) -> list[_Check]:
         """An admin's privileged app may be scaled, restarted and removed, as long as it runs what the admin defined."""
@@ -204,25 +233,16 @@ class TreeAdmission:
             conflicts += dns_conflicts(old, new, is_own=is_own)
         _refuse(conflicts)
 
-    def _require_secrets(self, old: Group, new: Group, restart: Collection[str]) -> None:
-        """No instance is replaced by one that cannot get its secrets. Only who may use a secret learns if it exists."""
-        login, missing = limited_login(self._request), list[Violation]()
-        replaced = [find_spec(new, id) for id in restart]
-        for before, after in touched(old, new).values():
-            is_replaced = after and after.secrets and (before is None or not same_config(before, after))
-            if after and is_replaced and not (login and foreign_secrets(login, secret_sources(after))):
-                replaced.append(after)
+    def _require_secrets(self, replaced: Sequence[RunSpec | None]) -> None:
+        """No instance is replaced by one that cannot get its secrets."""
+        missing: list[Violation] = []
         for spec in filter(None, replaced):
             missing += (replace(problem, id=spec.id) for problem in self._context.marathon.secrets.violations(spec))
         _refuse(missing)
 
-    def _planned(
-        self, old: Group, new: Group, restart: Collection[str], review: ChangeReview, id: str
-    ) -> PlannedUpdate | None:
+    def _is_unlocked(self, deployment: Deployment, review: ChangeReview, id: str) -> bool:
         try:
-            return self._context.marathon.plan_update(old, new, force=self._force, restart=restart)
-        except ModelError as error:
-            review.refuse(error, id)
+            review.overridden += self._context.marathon.overridden_by(deployment, force=self._force)
         except LockedError as error:
             running = tuple(error.deployments)
             message = f"an earlier deployment is still in progress: {', '.join(running)}"
@@ -230,7 +250,9 @@ class TreeAdmission:
             review.refusals.append(Finding(Code.LOCKED, id, "/", message, fix, status=409, deployments=running))
         except TooManyDeploymentsError:
             review.refusals.append(Finding(Code.OVER_LIMIT, id, "/", TOO_MANY_DEPLOYMENTS, status=403))
-        return None
+        else:
+            return True
+        return False
 
     @staticmethod
     def _passes(check: _Check, review: ChangeReview, id: str) -> bool:

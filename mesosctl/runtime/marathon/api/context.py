@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
+from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import (
     Setup,
     ValidationError,
@@ -19,8 +20,9 @@ from mesosctl.marathon_model import (
     unknown_fields,
 )
 from mesosctl.marathon_model.field_table import Kind
+from mesosctl.marathon_model.validation_limits import request_excess
 from mesosctl.runtime.flags.marathon import MarathonFlags
-from mesosctl.runtime.http.answers import body_response, long_response
+from mesosctl.runtime.http.answers import body_response, long_response, without_collection
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.pieces import Shared, json_parts
 from mesosctl.runtime.http.request_bodies import read_body
@@ -39,6 +41,7 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.writer import Writer
 
 T = TypeVar("T")
+LIMITS = web.AppKey("limits", ServerLimits)
 DEPLOYMENT_HEADER = "Marathon-Deployment-Id"
 _LONG_BYTES = 2**14
 """The size of a hundred apps, which take 15 ms to validate."""
@@ -88,9 +91,16 @@ class Context:
 
 
 async def body(request: web.Request) -> Any:
-    """The JSON in the request's body. Raises ApiError."""
+    """The JSON in the request's body. Raises ApiError, and ValidationError if it has too many values."""
+
+    def decoded(content: bytes) -> Any:
+        if violations := request_excess(content, request.config_dict[LIMITS]):
+            raise ValidationError(*violations)
+        with without_collection():
+            return _decode(content)
+
     try:
-        return await read_body(request, _decode)
+        return await read_body(request, decoded)
     except (msgspec.DecodeError, UnicodeDecodeError) as error:
         raise ApiError(400, "Invalid JSON", details=str(error)) from None
     except RecursionError:

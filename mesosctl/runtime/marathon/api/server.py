@@ -14,7 +14,7 @@ from mesosctl.runtime.marathon.api import page
 from mesosctl.runtime.marathon.api.apps import Apps
 from mesosctl.runtime.marathon.api.authentication import authentication
 from mesosctl.runtime.marathon.api.compatibility import warn_of_unknown_fields
-from mesosctl.runtime.marathon.api.context import Context
+from mesosctl.runtime.marathon.api.context import LIMITS, Context
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES, Origins, negotiated, uncached
 from mesosctl.runtime.marathon.api.deployments import DeploymentRoutes
 from mesosctl.runtime.marathon.api.diagnoses import Diagnoses
@@ -79,6 +79,7 @@ def application(context: Context, proxy: Proxy) -> web.Application:
     inner = [limit_length(MAX_BODY_BYTES), negotiated, proxy.middleware(), authorize, redact_answers]
     middlewares = [*outer, _limit(flags), authentication(flags), *inner]
     app = web.Application(middlewares=middlewares, client_max_size=MAX_BODY_BYTES)
+    app[LIMITS] = flags.limits
     app.on_response_prepare.extend([uncached, origins.announce, warn_of_unknown_fields])
     for part in _PARTS:
         app.router.add_routes(part(context).routes())

@@ -25,6 +25,7 @@ from mesosctl.marathon_model import (
     seconds,
     walk,
 )
+from mesosctl.marathon_model.group import find_spec
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import DeploymentRemoved, MarathonEffects
@@ -131,16 +132,19 @@ class _Run:
     def __init__(self, deployment: Deployment) -> None:
         self.deployment = deployment
         self.affected = deployment.affected
-        affected = set(self.affected)
         self.since = seconds(deployment.version)
         self.step = 0
         """Counts from 1; 0 until the deployment is stored."""
         self.busy: set[str] = set()
         """Apps of this step that are not done."""
-        self.before = {id: app for id, app in run_specs(deployment.original).items() if id in affected}
-        self.after = {id: app for id, app in run_specs(deployment.target).items() if id in affected}
+        self.before = _specs_in(deployment.original, self.affected)
+        self.after = _specs_in(deployment.target, self.affected)
         self.begun: dict[str, str] = {}
         """The latest action of each app."""
+
+
+def _specs_in(root: Group, ids: Collection[str]) -> dict[str, RunSpec]:
+    return {id: spec for id in ids if (spec := find_spec(root, id)) is not None}
 
 
 class Deployments:

@@ -80,8 +80,7 @@ class Histories:
             self._removed.pop(app_id, None)
             if not self._exists(app_id):
                 self._removed[app_id] = None
-        while len(self._removed) > MAX_REMOVED_APPS:
-            oldest = next(iter(self._removed))
+        for oldest in list(self._removed)[:-MAX_REMOVED_APPS]:
             del self._removed[oldest], self._apps[oldest]
             changed[oldest] = None
         self._unsaved -= changed.keys()

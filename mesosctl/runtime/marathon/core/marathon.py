@@ -95,9 +95,12 @@ _replace = msgspec.structs.replace
 
 class PlannedUpdate(NamedTuple):
     deployment: Deployment
-    overridden: tuple[str, ...]
-    """The ids of the running deployments that it replaces."""
     changes: list[StateChange]
+    apps: dict[str, App]
+    """Those of the new tree."""
+    specs: dict[str, RunSpec]
+    returned: Collection[str]
+    """The apps that go back to an earlier definition."""
 
 
 class Marathon:
@@ -393,15 +396,15 @@ class Marathon:
         old: Group,
         new: Group,
         *,
-        force: bool,
         version: str | None = None,
         restart: Collection[str] = (),
         returned: Collection[str] = (),
         kills: Mapping[str, Iterable[str]] | None = None,
     ) -> PlannedUpdate:
-        """What replacing one tree with another would do. Raises as `update_root` does, and changes nothing.
+        """What replacing one tree with another would do. Raises ValidationError.
 
-        Every reason to refuse an update belongs here, because a dry run stops after this step.
+        This takes time in proportion to the tree. It changes nothing, so it may run in another thread. Every reason to
+        refuse an update belongs here or in `overridden_by`, because a dry run stops after these.
         """
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
@@ -410,16 +413,41 @@ class Marathon:
             raise ValidationError(*violations)
         chosen = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
         deployment = plan(self._uuid(), old, target, version, self._stale, chosen)
+        changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
+        if deployment.steps:
+            changes.append(DeploymentAdded(deployment))
+        self._effects.check(changes)
+        new_apps = apps(target)
+        return PlannedUpdate(deployment, changes, new_apps, {**new_apps, **pods(target)}, returned)
+
+    def overridden_by(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
+        """The running deployments that a new one would replace. Raises LockedError and TooManyDeploymentsError."""
         locking = self._deployments.locking(deployment.affected)
         if locking and not force:
             raise LockedError(locking)
         if deployment.steps and len(self._deployments) - len(locking) >= self._options.max_deployments:
             raise TooManyDeploymentsError
-        changes: list[StateChange] = [RootChanged(old, target)] if target is not old else []
+        return locking
+
+    def commit_update(self, planned: PlannedUpdate, *, force: bool, by: str | None = None) -> Deployment:
+        """Make an update that was planned from the present tree. Raises as `overridden_by` does."""
+        deployment, old_specs, now = planned.deployment, self._specs, self._clock.now()
+        assert deployment.original is self._root
+        history: list[tuple[str, HistoryEvent]] = []
+        for overridden in filter(None, map(self._deployments.get, self.overridden_by(deployment, force=force))):
+            self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
+            message = "deployment cancelled" if planned.returned else "deployment overridden by a newer one"
+            history += history_changes.cancelled(overridden, message, now, by)
+
+        self._version = max(self._version, deployment.version)
+        self._root, self._apps, self._specs = deployment.target, planned.apps, planned.specs
+        for app_id in deployment.affected:
+            self._launcher.faults.forget(app_id)
         if deployment.steps:
-            changes.append(DeploymentAdded(deployment))
-        self._effects.check(changes)
-        return PlannedUpdate(deployment, locking, changes)
+            self._deployments.add(deployment)
+        history += history_changes.begun(deployment, old_specs, self._specs, planned.returned, now, by)
+        self._effects.persist([*planned.changes, *self.history.add(history)], lambda: self._begin(deployment))
+        return deployment
 
     def _update(
         self,
@@ -432,26 +460,9 @@ class Marathon:
         kills: Mapping[str, Iterable[str]] | None = None,
         by: str | None = None,
     ) -> Deployment:
-        old, old_specs, now = self._root, self._specs, self._clock.now()
-        version = version or next_version(self._clock.now(), self._version)
-        deployment, locking, changes = self.plan_update(
-            old, change(old), force=force, version=version, restart=restart, returned=returned, kills=kills
-        )
-        target = deployment.target
-        history: list[tuple[str, HistoryEvent]] = []
-        for overridden in filter(None, map(self._deployments.get, locking)):
-            self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
-            message = "deployment cancelled" if returned else "deployment overridden by a newer one"
-            history += history_changes.cancelled(overridden, message, now, by)
-        self._version = version
-        self._set_root(target)
-        for app_id in deployment.affected:
-            self._launcher.faults.forget(app_id)
-        if deployment.steps:
-            self._deployments.add(deployment)
-        history += history_changes.begun(deployment, old_specs, self._specs, returned, now, by)
-        self._effects.persist([*changes, *self.history.add(history)], lambda: self._begin(deployment))
-        return deployment
+        old = self._root
+        planned = self.plan_update(old, change(old), version=version, restart=restart, returned=returned, kills=kills)
+        return self.commit_update(planned, force=force, by=by)
 
     def _begin(self, deployment: Deployment) -> None:
         """Start a deployment that is stored."""
