@@ -7,13 +7,14 @@ import itertools
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from operator import methodcaller
+from unittest.mock import patch
 
 import pytest
 
 from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.registry import DeposedError, TooLargeError
-from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
-from mesosctl.runtime.coordination.session import NoAuthError, ZooKeeperSession
+from mesosctl.runtime.coordination.registry_zookeeper import SHARDS, ZooKeeperStorage
+from mesosctl.runtime.coordination.session import NoAuthError, NoNodeError, ZooKeeperSession
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.stored_data import UnknownFormatError
 from tests import recorded
@@ -92,14 +93,19 @@ def test_a_registry_of_a_later_release_is_left_alone(zookeeper: ZooKeeper, path:
     asyncio.run(scenario())
 
 
-def test_a_large_registry_is_written_in_parts(zookeeper: ZooKeeper, path: str) -> None:
+def test_a_large_registry_is_written_in_parts_and_read_with_few_requests(zookeeper: ZooKeeper, path: str) -> None:
     async def scenario() -> None:
         async with connected(zookeeper.url(path)) as session:
             storage = ZooKeeperStorage(session, f"/{path}")
             await storage.take_over()
             changes = {f"agents/6404909b-6247-4b89-9aff-d7f5151416b6-S{number}": b"x" * 1500 for number in range(1000)}
+            changes["empty"] = b""
             await storage.apply(changes)
-            assert await ZooKeeperStorage(session, f"/{path}").take_over() == changes
+            with patch.object(session, "_wait", wraps=session._wait) as requests:
+                assert await ZooKeeperStorage(session, f"/{path}").take_over() == changes
+            assert requests.call_count < SHARDS + 25
+            with pytest.raises(NoNodeError):
+                await session.get_many([f"/{path}", f"/{path}/missing", f"/{path}"])
 
     asyncio.run(scenario())
 

@@ -6,6 +6,7 @@ each other by absolute paths, so each server sees them at /usr/share/java, in it
 
 from __future__ import annotations
 
+import asyncio
 import subprocess
 import time
 from collections.abc import Iterator
@@ -23,8 +24,10 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import File, Service
+from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooKeeperStorage
 from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, service, snapshots, tls
+from tests.integration.test_registry_zookeeper import connected
 from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
 from tests.ports import free_port
 from tests.unit.test_facts_zookeeper import FUNCTIONS
@@ -152,6 +155,24 @@ def test_an_ensemble_starts_and_opens_sessions(line: str, servers: list[Server])
         assert int(after, 16) > int(before, 16), "the probe's session is a transaction"
         assert server.facts().zookeeper.version.startswith(f"{line}.")
         assert (server.folder / "zookeeper.log").stat().st_size, server.log()
+
+
+@pytest.mark.parametrize("line", LINES)
+def test_a_large_registry_is_read_whether_or_not_the_servers_can_read_many_nodes_at_once(
+    line: str, servers: list[Server]
+) -> None:
+    async def scenario() -> None:
+        addresses = ",".join(f"{server.host.address}:{server.cluster.zookeeper.client_port}" for server in servers)
+        async with connected(f"zk://{addresses}/large") as session:
+            storage, before = ZooKeeperStorage(session, "/large"), session.id
+            await storage.take_over()
+            values = {f"instances/{number}": b"%d" % number for number in range(3 * READS_AT_ONCE)}
+            await storage.apply(values)
+            assert await ZooKeeperStorage(session, "/large").take_over() == values
+            assert session.id == before
+
+    start_and_write(servers, line)
+    asyncio.run(scenario())
 
 
 def test_a_server_of_34_without_a_snapshot_starts_with_a_newer_release(servers: list[Server]) -> None:

@@ -17,7 +17,7 @@ from operator import methodcaller
 from typing import Any
 from urllib.parse import quote, unquote
 
-from kazoo.exceptions import BadVersionError, KazooException, NoNodeError
+from kazoo.exceptions import BadVersionError, KazooException, NoNodeError, UnimplementedError
 
 from mesosctl.runtime.coordination.protection import Protection, protect_root
 from mesosctl.runtime.coordination.registry import Changes, DeposedError, TooLargeError
@@ -29,6 +29,8 @@ log = logging.getLogger(__name__)
 SHARDS = 64
 MAX_TRANSACTION_BYTES = 512 * 1024
 READS_AT_ONCE = 256
+"""kazoo blocks its caller at a few more unsent requests."""
+NODES_PER_REQUEST = 64
 RETRY_SECONDS = 0.1
 MAX_LOSSES = 5
 """Consecutive lost connections at a change above MAX_TRANSACTION_BYTES, after which it counts as too large.
@@ -63,14 +65,11 @@ class ZooKeeperStorage:
         self._version = state.version + 1
         await self._commit([methodcaller("set_data", self._root, b"%d" % number, version=state.version)])
         await self._make_shards()
-        paths = [path for shard in range(SHARDS) for path in await self._nodes(shard)]
+        shards = await asyncio.gather(*map(self._nodes, range(SHARDS)))
+        paths = [path for shard in shards for path in shard]
         self._present = set(paths)
-        values: dict[str, bytes] = {}
-        for start in range(0, len(paths), READS_AT_ONCE):
-            part = paths[start : start + READS_AT_ONCE]
-            for path, (value, _) in zip(part, await asyncio.gather(*map(self._session.get, part)), strict=True):
-                values[unquote(path.rpartition("/")[2])] = value
-        return values
+        keys = [unquote(path.rpartition("/")[2]) for path in paths]
+        return dict(zip(keys, await self._read(paths), strict=True))
 
     async def apply(self, changes: Changes) -> None:
         for part in _parts(changes):
@@ -96,6 +95,26 @@ class ZooKeeperStorage:
     async def close(self) -> None:
         if self._protecting:
             self._protecting.cancel()
+
+    async def _read(self, paths: list[str]) -> list[bytes]:
+        # An old server drops the connection when asked for many nodes at once, which a few nodes are not worth.
+        read = self._read_together if len(paths) > READS_AT_ONCE else self._read_singly
+        contents: list[bytes] = []
+        while part := paths[len(contents) : len(contents) + READS_AT_ONCE]:
+            try:
+                contents += await read(part)
+            except (UnimplementedError, ConnectionLoss):
+                read = self._read_singly
+                await asyncio.sleep(RETRY_SECONDS)
+        return contents
+
+    async def _read_together(self, paths: list[str]) -> list[bytes]:
+        groups = [paths[start : start + NODES_PER_REQUEST] for start in range(0, len(paths), NODES_PER_REQUEST)]
+        answers = await asyncio.gather(*map(self._session.get_many, groups))
+        return [content for answer in answers for content in answer]
+
+    async def _read_singly(self, paths: list[str]) -> list[bytes]:
+        return [content for content, _ in await asyncio.gather(*map(self._session.get, paths))]
 
     def _guard(self, transaction: Any) -> None:
         transaction.check(self._root, self._version)

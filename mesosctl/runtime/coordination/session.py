@@ -33,6 +33,7 @@ from kazoo.security import ACL, CREATOR_ALL_ACL, OPEN_ACL_UNSAFE, READ_ACL_UNSAF
 
 from mesosctl.runtime import tls
 from mesosctl.runtime.coordination.address import ZooKeeperUrl
+from mesosctl.runtime.coordination.multi_read import MultiRead
 
 __all__ = [
     "AuthFailedError",
@@ -206,6 +207,19 @@ class ZooKeeperSession:
         """Return the content and the state of a node. Raises NoNodeError."""
         found: tuple[bytes, ZnodeStat] = await self._wait(self._client.get_async(path))
         return found
+
+    async def get_many(self, paths: Sequence[str]) -> list[bytes]:
+        """Return the contents of nodes, with one request. Raises NoNodeError.
+
+        A server before 3.6 closes the connection: that raises UnimplementedError or ConnectionLoss.
+        """
+        pending = self._client.handler.async_result()
+        self._client._call(MultiRead(paths), pending)
+        contents = await self._wait(pending)
+        for content in contents:
+            if isinstance(content, Exception):
+                raise content
+        return list(contents)
 
     async def set(self, path: str, value: bytes) -> None:
         """Write an existing node. Returns when a majority of the servers have it. Raises NoNodeError."""
