@@ -6,6 +6,7 @@ from collections import deque
 from typing import TYPE_CHECKING
 
 from mesosctl.runtime import agent_protocol
+from mesosctl.runtime.agent.master_link import spread
 from mesosctl.runtime.clock import Timer
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.masters import MasterProcess
@@ -27,6 +28,7 @@ class Link:
         self._attempt = 0
         """Number of the connection; what belongs to an earlier one is of no interest."""
         self._limit = 1.0
+        self._cluster_size: int | None = None
         self._stream: Stream | None = None
         self._line: Line | None = None
         self._connected = False
@@ -56,7 +58,7 @@ class Link:
     def _detected(self, leader: MasterProcess | None) -> None:
         if leader is not None and leader is not self._master and leader is self._zookeeper.leader:
             self._master = leader
-            self._limit = 1.0
+            self._limit = spread(1.0, self._cluster_size)
             self._lose()
 
     def _lose(self) -> None:
@@ -102,7 +104,7 @@ class Link:
         match message:
             case agent_protocol.Registered():
                 self._limit = 1.0
-                self._ping_seconds = message.ping_seconds
+                self._ping_seconds, self._cluster_size = message.ping_seconds, message.cluster_size
                 self._admitted = True
                 self._speak()
                 process.agent.registered(message.agent_id, message.master)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from mesosctl.runtime.coordination.election import LASTING
 from mesosctl.runtime.coordination.registry import Changes, update
 from tests.unit.simulation.world import ViolationError, World
 
@@ -21,6 +22,8 @@ class ZooKeeper:
         self._world = world
         self._candidates: dict[MasterProcess, float] = {}
         """In the order of their nodes, and when ZooKeeper heard of them last."""
+        self._leases: dict[MasterProcess, float] = {}
+        """Until when each master believes in its session. It does not learn that the session was closed."""
         self.registry: dict[str, bytes] = {}
         self.epoch = 0
         self._writers: dict[int, MasterProcess] = {}
@@ -33,13 +36,16 @@ class ZooKeeper:
         return self._leader
 
     def enter(self, master: MasterProcess) -> None:
-        self._candidates[master] = self._world.clock.now()
+        self._hear(master)
         self._elect()
 
-    def leave(self, master: MasterProcess) -> None:
-        """Its session is closed."""
-        if self._candidates.pop(master, None) is not None:
+    def release(self, master: MasterProcess) -> None:
+        """Its host closes its session, if the process has exited."""
+        if self.has_exited(master) and self._candidates.pop(master, None) is not None:
             self._elect()
+
+    def has_exited(self, master: MasterProcess) -> bool:
+        return not master.alive
 
     def watch(self, changed: Callable[[MasterProcess | None], None]) -> None:
         self._watchers.append(changed)
@@ -49,8 +55,7 @@ class ZooKeeper:
 
     def valid(self, master: MasterProcess) -> bool:
         """Whether the master may go on in the belief that it leads."""
-        heard = self._candidates.get(master)
-        return heard is not None and self._world.clock.now() < heard + SESSION_SECONDS
+        return self._world.clock.now() < self._leases[master]
 
     def take_over(self, master: MasterProcess) -> tuple[int, dict[str, bytes]]:
         self.epoch += 1
@@ -66,12 +71,16 @@ class ZooKeeper:
         update(self.registry, changes)
         return True
 
+    def _hear(self, master: MasterProcess) -> None:
+        self._candidates[master] = self._world.clock.now()
+        self._leases[master] = self._world.clock.now() + SESSION_SECONDS * LASTING
+
     def _check(self) -> None:
         self._world.clock.after(_CHECK_SECONDS, self._check)
         now = self._world.clock.now()
         for master, heard in [*self._candidates.items()]:
             if master.alive and not master.stopped and self.reaches(master):
-                self._candidates[master] = now
+                self._hear(master)
             elif now - heard >= SESSION_SECONDS:
                 del self._candidates[master]
         self._elect()

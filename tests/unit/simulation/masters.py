@@ -15,7 +15,7 @@ from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 from tests.unit.simulation.books import Books
 from tests.unit.simulation.coordination import ZooKeeper
-from tests.unit.simulation.world import DiedError, Process, Stream, World
+from tests.unit.simulation.world import DiedError, Process, Stream, ViolationError, World
 
 _STORE_TIMEOUT_SECONDS = 20.0
 
@@ -57,6 +57,16 @@ class MasterProcess(Process):
         for stream in self._streams.values():
             stream.close_server()
         self._streams.clear()
+        if self.world.chance(0.7):  # otherwise its host is gone as well
+            self._release_soon()
+
+    def stop(self) -> None:
+        super().stop()
+        self._release_soon()
+
+    def _release_soon(self) -> None:
+        """Its host looks after the session. What the process has sent may still be under way."""
+        self.world.clock.after(self.world.latency(), lambda: self._zookeeper.release(self))
 
     # Leadership.
 
@@ -87,6 +97,8 @@ class MasterProcess(Process):
 
     def _carry_out(self, action: Action) -> None:
         self.guard()
+        if self.ready and self._zookeeper.leader is not self:
+            raise ViolationError(f"{self} is deposed and still acts: {action}")
         match action:
             case ToScheduler(stream_id, event):
                 self._books.to_scheduler(self.name, stream_id, event)
@@ -117,9 +129,15 @@ class MasterProcess(Process):
                 raise DiedError("cannot write the registry")
             self.after(1.0, lambda: self._write(changes, deadline))
             return
-        if not self._zookeeper.write(self, self._epoch, changes):
-            raise DiedError("another master has taken the registry over")
-        self.after(self.world.latency(), self._persisted)
+        self.world.clock.after(self.world.latency(), lambda: self._write_arrives(changes))
+
+    def _write_arrives(self, changes: Changes) -> None:
+        """The sender may have died or been deposed meanwhile."""
+        is_written = self._zookeeper.write(self, self._epoch, changes)
+        self.after(self.world.latency(), self._persisted if is_written else self._fenced)
+
+    def _fenced(self) -> None:
+        raise DiedError("another master has taken the registry over")
 
     def _persisted(self) -> None:
         self.guard()

@@ -18,6 +18,8 @@ from mesosctl.runtime.master.draining import Draining
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import RegisteredAgent as AgentRecord
 from mesosctl.runtime.protocol.executor import Event
+from tests.unit.simulation.coordination import ZooKeeper
+from tests.unit.simulation.masters import MasterProcess
 
 Mistake = Callable[[pytest.MonkeyPatch], None]
 
@@ -106,7 +108,17 @@ def tasks_are_delivered_again(patch: pytest.MonkeyPatch) -> None:
     patch.setattr(Agent, "subscribed", again)
 
 
+def the_session_of_a_frozen_master_is_released(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(ZooKeeper, "has_exited", lambda *_: True)
+
+
+def a_master_leads_on_after_its_session_may_have_ended(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(MasterProcess, "guard", _nothing)
+
+
 MISTAKES: list[Mistake] = [
+    the_session_of_a_frozen_master_is_released,
+    a_master_leads_on_after_its_session_may_have_ended,
     offers_are_taken_back_without_a_word,
     offers_are_not_counted,
     offers_outlive_an_agents_connection,

@@ -49,8 +49,6 @@ def _kill_master(cluster: Cluster) -> None:
         name, process = cluster.leader.host, cluster.leader
     if process.alive:
         process.kill()
-        if cluster.world.chance(0.5):
-            cluster.zookeeper.leave(process)
 
 
 def _stop_leader(cluster: Cluster) -> None:
