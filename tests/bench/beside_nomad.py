@@ -90,7 +90,7 @@ def in_namespaces(kind: str, path: Path, many: int, upgraded: int) -> dict[str, 
     """Measure Nomad's program or a checkout of mesosctl."""
     with tempfile.TemporaryDirectory(prefix="bench-", dir="/tmp") as folder, ExitStack() as stack:
         if kind == "nomad":
-            stack.callback(_remove_cgroups_of_nomad)
+            stack.callback(remove_cgroups_of_nomad)
         inside = ["--inside", kind, str(path), folder, "--instances", str(many), "--upgraded", str(upgraded)]
         command = [*NAMESPACES, sys.executable, "-m", "tests.bench.beside_nomad", *inside]
         printed = subprocess.run(command, cwd=THIS_CHECKOUT, stdout=subprocess.PIPE, check=True).stdout
@@ -98,12 +98,12 @@ def in_namespaces(kind: str, path: Path, many: int, upgraded: int) -> dict[str, 
     return figures
 
 
-def _cgroups_of_nomad() -> list[Path]:
+def cgroups_of_nomad() -> list[Path]:
     return [*CGROUPS.glob("nomad.slice"), *CGROUPS.glob("*/nomad")]
 
 
-def _remove_cgroups_of_nomad() -> None:
-    for group in _cgroups_of_nomad():
+def remove_cgroups_of_nomad() -> None:
+    for group in cgroups_of_nomad():
         for folder, _, _ in os.walk(group, topdown=False):
             os.rmdir(folder)
 
@@ -155,7 +155,7 @@ def main() -> None:
     if options.nomad != "none":
         if not (program := shutil.which(options.nomad or "nomad")):
             parser.error(f"Nomad is missing: {GET_NOMAD}")
-        if groups := _cgroups_of_nomad():  # a second Nomad would kill the tasks in them
+        if groups := cgroups_of_nomad():  # a second Nomad would kill the tasks in them
             parser.error(f"another Nomad uses {groups[0]}; if none is running, remove its cgroups with rmdir")
         systems["Nomad"] = ("nomad", Path(program).absolute())
     samples: dict[str, list[dict[str, float]]] = {name: [] for name in systems}

@@ -14,6 +14,7 @@ from tests.bench import (
     allocator,
     app,
     beside_nomad,
+    failover,
     fake_ssh_hosts,
     growth,
     health,
@@ -103,6 +104,13 @@ def test_the_runtime_is_measured_as_it_is_beside_nomad() -> None:
     assert figures["rolling upgrade of 4 instances, s"] > 0
     rows = beside_nomad.table({"mesosctl": figures, "Nomad": {name: 2 * value for name, value in figures.items()}})
     assert rows.count("| 0.500 |") == len(figures)
+
+
+@needs_root
+def test_killed_leaders_are_measured() -> None:
+    samples = failover.in_namespaces("none", ["killed"], 1)
+    assert samples["killed"].keys() == {"master", "marathon", "ingress"}
+    assert failover.table(samples).splitlines()[2].count(" to ") == 3
 
 
 def test_a_master_with_simulated_agents(tmp_path: Path) -> None:
