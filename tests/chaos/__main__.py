@@ -66,7 +66,7 @@ def main() -> End:
     if rounds:
         print(f"\n{table(rounds)}")
     for each in rounds:
-        for what, which in (("ran twice", each.twice), ("lost", each.lost)):
+        for what, which in (("ran twice", each.twice), ("lost", each.lost), ("by a deposed leader", each.deposed)):
             if which:
                 print(f"{each.fault}: {what}: {', '.join(which)}")
     return end or (End.GOOD if all(each.good for each in rounds) else End.HARM)

@@ -9,6 +9,7 @@ from typing import Any
 
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
+from tests.chaos.deposed import LateOrders, MarathonOrders, MasterOrders
 from tests.chaos.steps import until
 from tests.chaos.tasks import create, remove
 from tests.cluster.campaign import AGENTS, MASTERS
@@ -72,6 +73,8 @@ class Fault:
     """Whether tasks of the host that is hit end with it."""
     needs: Callable[[], object] = lambda: None
     """Raises MesosctlError where this machine lacks something for it."""
+    late_orders: Callable[[Cluster, MarathonClient, str], LateOrders] | None = None
+    """For a leader that wakes up deposed."""
 
 
 def leading_master(site: Site) -> str:
@@ -233,8 +236,20 @@ FAULTS = (
     Fault("power-leaders", both_leaders, power_off, power_on),
     Fault("power-agent", lambda site: OTHER_AGENT, power_off, power_on, powerless=True),
     Fault("partition-master", leading_master, cut, heal),
-    Fault("stop-master", leading_master, signal("mesos-master", "STOP"), signal("mesos-master", "CONT")),
-    Fault("stop-marathon", leading_marathon, signal("marathon", "STOP"), signal("marathon", "CONT")),
+    Fault(
+        "stop-master",
+        leading_master,
+        signal("mesos-master", "STOP"),
+        signal("mesos-master", "CONT"),
+        late_orders=MasterOrders,
+    ),
+    Fault(
+        "stop-marathon",
+        leading_marathon,
+        signal("marathon", "STOP"),
+        signal("marathon", "CONT"),
+        late_orders=MarathonOrders,
+    ),
     Fault("disk-agent", lambda site: DISK_AGENT, filled_by_a_task, filler_ends, pinned=True),
     Fault("disk-zookeeper", zookeeper_on_a_small_disk, fill_zookeeper, empty_zookeeper, zookeeper_on_its_usual_disk),
     Fault("clock-back", both_leaders_with_clocks, set_clock("-1h"), afterwards=set_clock("+0"), needs=clock_library),

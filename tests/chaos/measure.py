@@ -49,6 +49,7 @@ def one_round(site: Site, fault: Fault) -> Round:
 def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
     cluster = site.cluster
     before = app.start()
+    orders = fault.late_orders(cluster, site.marathon, hit) if fault.late_orders else None
     addresses = {host.name: host.address for host in cluster.lab.hosts}
     traffic = Traffic(marathons(cluster), addresses, tasks.APP["id"])
     enough = threading.Event()
@@ -63,6 +64,8 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
             runs = pool.submit(tasks.seconds_to_run, marathon(cluster, without=hit), place, LIMIT, enough)
             if end:
                 time.sleep(HELD)
+                if orders:
+                    orders.send()
                 since = time.monotonic()
                 end(site, hit)
                 end = None
@@ -74,6 +77,7 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
             counts = traffic.close()
             if end:
                 end(site, hit)
+    deposed = orders.effects() if orders else None
     app.remove()
     return Round(
         fault=fault.name,
@@ -86,6 +90,7 @@ def _measured(site: Site, fault: Fault, hit: str, app: tasks.App) -> Round:
         green=green,
         twice=tasks.twice(now),
         lost=tasks.lost(before, now, hit if fault.powerless else None),
+        deposed=deposed,
     )
 
 

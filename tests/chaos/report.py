@@ -36,10 +36,12 @@ class Round:
     """Seconds from the fault's end until `mesosctl status` was green for good; None: it was not within the limit."""
     twice: list[str] = field(default_factory=list)
     lost: list[str] = field(default_factory=list)
+    deposed: list[str] | None = None
+    """What a deposed leader still did; None if it got no orders."""
 
     @property
     def good(self) -> bool:
-        return self.green is not None and self.new_task is not None and not self.twice and not self.lost
+        return self.green is not None and self.new_task is not None and not (self.twice or self.lost or self.deposed)
 
 
 def requests(counts: Mapping[tuple[Kind, bool], int], hit: str, *, api: bool, others: bool) -> Requests:
@@ -66,6 +68,7 @@ HEADS = (
     "green",
     "twice",
     "lost",
+    "deposed",
 )
 
 
@@ -85,4 +88,5 @@ def _cells(found: Round) -> tuple[str, ...]:
         *("never" if seconds is None else f"{seconds:.0f}" for seconds in (found.new_task, found.green)),
         str(len(found.twice)),
         str(len(found.lost)),
+        "-" if found.deposed is None else str(len(found.deposed)),
     )
