@@ -124,7 +124,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/events": READ,
     "GET /v2/info": READ,
     "GET /v2/login": READ,
-    "GET /v2/leader": READ,
+    "GET /v2/leader": READ | {"ingress", "names"},
     "GET /v2/plugins": READ,
     "GET /v2/schemas/app": READ,
     "GET /": READ,
