@@ -40,6 +40,8 @@ class Default:
     value: Any
     """As the model holds it. The value of a flag is text."""
     needs: tuple[Need, ...] = ()
+    role: Role | None = None
+    """A cluster without this role has no use for it, and so gets no note about it."""
 
     @property
     def path(self) -> KeyPath:
@@ -94,6 +96,10 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("tasks.process_limit", 4096, (BUNDLED,)),
         Default("tasks.check_ports", True, (BUNDLED,)),
         Default("names.enabled", True, (BUNDLED, _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
+        Default("ingress.private_ports", True, role=Role.INGRESS),
+        Default("ingress.strict_headers", True, role=Role.INGRESS),
+        Default("ingress.strict_paths", True, role=Role.INGRESS),
+        Default("ingress.cookie_per_app", True, role=Role.INGRESS),
         Default("marathon.secrets", True, (BUNDLED,)),
         Default("marathon.flags.mesos_role", "marathon"),
         Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
@@ -114,7 +120,7 @@ def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
 def _with_edition(cluster: Cluster, number: int, reader: SettingsReader) -> Cluster:
     applied, left_out = [], []
     for default in EDITIONS[number]:
-        if reader.mentions(default.path):
+        if reader.mentions(default.path) or (default.role and not cluster.with_role(default.role)):
             continue
         unmet = next((need for need in default.needs if not need.is_met(cluster)), None)
         if unmet:

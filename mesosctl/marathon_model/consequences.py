@@ -68,7 +68,7 @@ def _served(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
 
 def _urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
     for route in _served(spec, ingress):
-        is_public = not ingress.public_groups.isdisjoint(route.groups)
+        is_public = ingress.is_public(route)
         yield from (url if is_public else f"{url} (internal networks only)" for url in ingress.urls(route))
 
 

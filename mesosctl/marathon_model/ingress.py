@@ -43,6 +43,10 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     https_port: int = 443
     service_ports: tuple[tuple[int, int], ...] = ((1, 65535),)
     """The first and the last of each range."""
+    private_ports: bool = False
+    """Whether a service port is public only if the port's own labels ask for that."""
+    has_proxies: bool = False
+    """Whether it trusts load balancers in front of it, which may end TLS."""
     is_reported: bool = False
     """Whether these are the real settings. If not, the ingress may have groups that are not listed."""
 
@@ -50,8 +54,21 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     def groups(self) -> frozenset[str]:
         return self.public_groups | {INTERNAL}
 
+    @property
+    def lacks_https(self) -> bool:
+        """Whether it is known that no client can use HTTPS."""
+        return self.is_reported and not (self.has_https or self.has_proxies)
+
     def serves(self, route: IngressRoute) -> bool:
         return not self.groups.isdisjoint(route.groups or [INTERNAL])
+
+    def is_public(self, route: IngressRoute) -> bool:
+        """Whether everybody may reach a route's host names. Otherwise only internal networks may."""
+        return not self.public_groups.isdisjoint(route.groups)
+
+    def has_public_port(self, route: IngressRoute) -> bool:
+        """The same for its service port."""
+        return self.is_public(route) and (route.publishes_port or not self.private_ports)
 
     def allows(self, port: int) -> bool:
         return any(first <= port <= last for first, last in self.service_ports)
@@ -96,6 +113,12 @@ class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
     strip_prefix: UrlPath | None = None
     location_prefix: UrlPath | None = None
     deployment_group: Word | None = None
+    timeout: Annotated[int, Meta(ge=1, le=86400)] | None = None
+    """Seconds that a task may be silent."""
+    protocol: Literal["http1", "h2"] = "http1"
+    """Towards tasks. `h2` is HTTP/2 without TLS, which gRPC needs."""
+    publishes_port: bool = False
+    """Whether its labels ask for the service port itself; see `IngressFacts.private_ports`."""
     checked: bool = False
     """Whether Marathon's health checks connect to this port, so that HAProxy may do so too."""
     instances: int = 0
@@ -127,7 +150,7 @@ class LabelFault(Enum):
     # The label is ignored.
     NO_SUCH_PORT = auto()
     UNSUPPORTED = auto()
-    NEEDS_HOST_NAME = auto()
+    NO_EFFECT = auto()
     # The port is not served.
     BAD_VALUE = auto()
     MAY_RESTRICT = auto()
@@ -183,10 +206,18 @@ def _networks(text: str) -> list[str]:
     return [str(ipaddress.ip_network(word, strict=False)) for word in _words(text)]
 
 
+def _protocol(text: str) -> str:
+    return {"grpc": "h2", "h2c": "h2", "http2": "h2", "http": "http1"}.get(text.lower(), text.lower())
+
+
+def _host_names(text: str) -> list[str]:
+    return list(dict.fromkeys(name.removesuffix(".") for name in _words(text.lower())))
+
+
 _BOOLEAN, _PATH = "true or false", "a path of letters, digits and /._~-"
 _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "GROUP": ("groups", lambda text: _words(text) if text else [], "names with commas"),
-    "VHOST": ("hosts", lambda text: _words(text.lower()), "up to 50 host names with commas, without wildcards"),
+    "VHOST": ("hosts", _host_names, "up to 50 host names with commas, without wildcards"),
     "PORT": ("port", int, "a port"),
     "PATH": ("paths", lambda text: _words(text.removeprefix("-i ")), "up to 20 paths of letters, digits and /._~-"),
     "MODE": ("mode", str.lower, "tcp or http"),
@@ -200,6 +231,8 @@ _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "HTTP_BACKEND_PROXYPASS_PATH": ("strip_prefix", str, _PATH),
     "HTTP_BACKEND_REVPROXY_PATH": ("location_prefix", str, _PATH),
     "DEPLOYMENT_GROUP": ("deployment_group", str, "a name"),
+    "TIMEOUT": ("timeout", int, "a number of seconds from 1 to 86400"),
+    "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc"),
 }
 """By the end of a label's name: the field of the route, how to read the value, and what it must be."""
 PORT_LABELS = (*_LABELS, "ENABLED")
@@ -237,7 +270,9 @@ def exposure(app: App) -> Exposure:
             of_port.append(LabelProblem(LabelFault.BAD_VALUE, switch or "", f"must be {_BOOLEAN}", index))
         if "tcp" in port.protocol:
             fields = _route_fields(app, index, labels, of_port)
+            fields["publishes_port"] = _publishes_port(app, index, labels)
             route = _route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
+            of_port += _without_effect(route, labels)
             (refused if any(problem.ends_service for problem in of_port) else routes).append(route)
         elif labels:
             last_label = [*labels.values()][-1]
@@ -269,6 +304,8 @@ def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]
             else:
                 reason = f"is ignored: the app has no port with the index {match[1]}"
                 problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
+        elif name in of_app.values() and not by_port:
+            problems.append(LabelProblem(LabelFault.NO_EFFECT, name, "is ignored: the app has no port"))
         elif name not in of_app.values() and not _OF_SCRIPTS.fullmatch(name):
             problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED))
     return by_port, problems
@@ -303,19 +340,49 @@ def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[L
         else:
             problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED, index))
     if _needs_http(fields) and fields.get("mode") == "tcp":
-        reason = "must be http for host names, paths and passwords"
+        reason = "must be http for host names, paths, passwords and HTTP/2"
         problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
-    for end, field in (("PATH", "paths"), ("REDIRECT_TO_HTTPS", "redirects")):
-        if fields.get(field) and "VHOST" not in labels:
-            reason = f"is ignored without HAPROXY_{index}_VHOST"
-            problems.append(LabelProblem(LabelFault.NEEDS_HOST_NAME, labels[end], reason, index))
     if "PATH" in labels:
         fields["ignores_case"] = app.labels[labels["PATH"]].strip().startswith("-i ")
     return fields
 
 
 def _needs_http(fields: dict[str, Any]) -> bool:
-    return not fields.keys().isdisjoint({"hosts", "auth", "strip_prefix", "location_prefix"})
+    return not fields.keys().isdisjoint({"hosts", "auth", "strip_prefix", "location_prefix", "protocol"})
+
+
+def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
+    """A port with a host name is asked for at that name. `HAPROXY_GROUP` is a port's own label if there is no other."""
+    if "PORT" in labels:
+        return True
+    if "VHOST" in labels or "GROUP" not in labels:
+        return False
+    return labels["GROUP"] == f"HAPROXY_{index}_GROUP" or len(app.ports) == 1
+
+
+def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[LabelProblem]:
+    """Valid labels that the other labels of their port make pointless."""
+    needing_host_name = {
+        "PATH": route.paths,
+        "BACKEND_WEIGHT": route.weight,
+        "REDIRECT_TO_HTTPS": route.redirects,
+        "USE_HSTS": route.hsts,
+    }
+    for end, is_set in needing_host_name.items():
+        if is_set and end in labels and "VHOST" not in labels:
+            reason = f"is ignored without HAPROXY_{route.index}_VHOST"
+            yield LabelProblem(LabelFault.NO_EFFECT, labels[end], reason, route.index)
+    if route.sticky and route.mode == "tcp":
+        reason = f"is ignored in the mode tcp; set HAPROXY_{route.index}_MODE to http, or _BALANCE to source"
+        yield LabelProblem(LabelFault.NO_EFFECT, labels["STICKY"], reason, route.index)
+    if route.strip_prefix and route.paths and not any(_overlap(route.strip_prefix, path) for path in route.paths):
+        reason = f"is ignored: no path of HAPROXY_{route.index}_PATH begins with it"
+        yield LabelProblem(LabelFault.NO_EFFECT, labels["HTTP_BACKEND_PROXYPASS_PATH"], reason, route.index)
+
+
+def _overlap(prefix: str, other: str) -> bool:
+    """Whether a path can begin with both."""
+    return prefix.lower().startswith(other.lower()) or other.lower().startswith(prefix.lower().rstrip("/"))
 
 
 def _route(app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]) -> IngressRoute:
@@ -325,7 +392,7 @@ def _route(app: App, index: int, service_port: int, check_protocols: set[str], f
         "weight": 1 if "paths" in fields else 0,
         "checked": bool(check_protocols - {"COMMAND"}),
     }
-    return IngressRoute(app.id, index, **defaults | fields)
+    return IngressRoute(app.id, index, instances=app.instances, **defaults | fields)
 
 
 def _claimed(app: App) -> tuple[IngressRoute, ...]:

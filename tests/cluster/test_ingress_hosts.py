@@ -141,7 +141,7 @@ def test_doctor_and_the_log_say_why_an_ingress_is_down(cluster: Cluster) -> None
     with port_80_taken(cluster, "h2"):
         cluster.sh("h2", "systemctl start mesos-ingress")
         log = ("logs", "mesos-ingress", "--limit", "h2")
-        eventually(lambda: "another program listens at port 80" in cluster.mesosctl(*log).stdout)
+        eventually(lambda: "port 80 is in use by" in cluster.mesosctl(*log).stdout)
         assert causes() == [("ports", ["h2"])]
     eventually(lambda: https(cluster, "h2", 443, NAME)[0] == 200)
 

@@ -259,7 +259,7 @@ def test_certificates_and_apps_are_added_under_load_without_a_lost_request(site)
         clients = [pool.submit(load) for _ in range(2)]
         try:
             site.configure(https_port=site.busy.getsockname()[1])
-            eventually(lambda: "another program listens" in site.status()["trouble"])
+            eventually(lambda: "is in use by" in site.status()["trouble"])
             site.configure(https_port=port)
             for number in range(3):
                 site.deploy(f"/idle{number}", "", {"0_VHOST": f"idle{number}.example"}, instances=0)

@@ -70,6 +70,7 @@ def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() 
     assert result.fix.startswith("run mesosctl secure, then add `defaults: 1`")
     assert "tasks.enforce_mem" in result.message
     assert "tasks.log_size" not in result.message
+    assert "ingress" not in result.message, "it has none"
 
 
 @pytest.mark.parametrize("default", EDITIONS[1], ids=lambda default: default.key)
@@ -77,8 +78,9 @@ def test_a_default_is_what_writing_its_key_gives(default: Default) -> None:
     written = flow(default.value)
     for key in reversed(default.path[1:]):
         written = f"{{{key}: {written}}}"
-    implicit = effective(f"{PLAIN}defaults: 1\n")[default.key]
-    explicit = effective(f"{PLAIN}defaults: 1\n{default.path[0]}: {written}\n")[default.key]
+    plain = PLAIN.replace("agent]", "agent, ingress]")
+    implicit = effective(f"{plain}defaults: 1\n")[default.key]
+    explicit = effective(f"{plain}defaults: 1\n{default.path[0]}: {written}\n")[default.key]
     assert (implicit.origin, explicit.origin, explicit.line) == ("edition", "inventory", 4)
     assert implicit.value == explicit.value
 

@@ -31,6 +31,8 @@ class UrlReason(StrEnum):
     """By another program on an ingress host. That is the host's fault, not the app's."""
     REFUSED = "refused"
     """By HAProxy."""
+    MISROUTED = "misrouted"
+    """A request for the host name reaches another app or none, or gets the wrong certificate."""
     NO_HTTPS = "no-https"
     """It redirects to HTTPS, but the ingress has no certificate."""
     NO_TASKS = "no-tasks"
@@ -79,7 +81,7 @@ class RouteRevision(msgspec.Struct, frozen=True, array_like=True):
     layout: str
     """A digest of all but the tasks."""
     tasks: str
-    """In a report, empty until the host has tried to connect to each of them."""
+    """In a report, empty until the host has tried to connect to each of them, and has tried each host name."""
     probed: bool = False
     """Whether hosts try that. They leave alone a port without a label, a health check or a `containerPort`."""
 
@@ -102,6 +104,16 @@ class RouteFault(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Set if only the service port is concerned."""
     task: str = ""
     """Set if only this task is concerned."""
+    host_name: _Text = ""
+    """Set if only this host name is concerned."""
+
+    def concerns(self, host_name: str | None) -> bool:
+        """Whether a host name, or else the service port, is not served because of it."""
+        if self.task:
+            return False
+        if self.host_name:
+            return self.host_name == host_name
+        return self.port is None or host_name is None
 
 
 class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
@@ -118,6 +130,10 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Those that everybody may reach."""
     service_ports: Annotated[tuple[tuple[int, int], ...], Meta(max_length=1000)] = ()
     """The first and the last of each range."""
+    private_ports: bool = False
+    """Whether a service port is public only if the port's own labels ask for that."""
+    has_proxies: bool = False
+    """Whether it trusts load balancers in front of it, which may end TLS."""
     revisions: dict[str, RouteRevision] = {}
     """By `route_key`, like `faults`."""
     faults: dict[str, tuple[RouteFault, ...]] = {}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
@@ -32,9 +32,15 @@ _LABEL = re.compile(r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_
 _SYNONYMS = {
     **dict.fromkeys(("HOST", "HOSTS", "HOSTNAME", "DOMAIN", "URL", "VIRTUAL_HOST"), "VHOST"),
     **dict.fromkeys(("HTTPS", "REDIRECT", "REDIRECT_HTTPS", "SSL_REDIRECT"), "REDIRECT_TO_HTTPS"),
+    **dict.fromkeys(("PROTOCOL", "PROTO", "GRPC", "HTTP2", "H2"), "BACKEND_PROTOCOL"),
+    **dict.fromkeys(("TIMEOUT_SERVER", "SERVER_TIMEOUT", "READ_TIMEOUT"), "TIMEOUT"),
     "HSTS": "USE_HSTS",
 }
-_VALUES = {"MODE": ("tcp", "http"), "BALANCE": ("roundrobin", "leastconn", "source", "first", "random")}
+_VALUES = {
+    "MODE": ("tcp", "http"),
+    "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
+    "BACKEND_PROTOCOL": ("http1", "h2", "grpc"),
+}
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
 
@@ -52,6 +58,9 @@ def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Noti
         yield from _group(spec, route, ingress)
         if ingress and ingress.serves(route):
             yield from _service_port(spec, route, ingress)
+            yield from _https(route, ingress)
+    if ingress:
+        yield from _unpublished(exposed.routes, ingress)
 
 
 def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
@@ -132,6 +141,9 @@ def _meant_value(app: App, problem: LabelProblem) -> str | None:
     if end == "VHOST":
         url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
         return url[1] if url and url[1] != value else None
+    if end == "TIMEOUT":
+        duration = re.fullmatch(r"([0-9]{1,5}) ?(s|m|h)[a-z]*", value) if not value.endswith("ms") else None
+        return str(int(duration[1]) * {"s": 1, "m": 60, "h": 3600}[duration[2]]) if duration else None
     if end == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
     known = _VALUES.get(end, ("true", "false"))
@@ -175,10 +187,26 @@ def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Itera
             yield Notice(Code.NOT_SERVED, _field(label), message, fix)
         else:
             yield Notice(Code.NO_EFFECT if route.hosts else Code.NOT_SERVED, port_field(app, route.index), message, fix)
-    if route.redirects and route.hosts and ingress.is_reported and not ingress.has_https:
+
+
+def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    if not (ingress.lacks_https and route.hosts):
+        return
+    fix = "remove it, or give the ingress a certificate"
+    if route.redirects:
         field = _field(f"HAPROXY_{route.index}_REDIRECT_TO_HTTPS")
-        fix = "remove it, or give the ingress a certificate"
         yield Notice(Code.NOT_SERVED, field, "redirects to HTTPS, but the ingress has no certificate", fix)
+    if route.hsts:
+        field = _field(f"HAPROXY_{route.index}_USE_HSTS")
+        yield Notice(Code.NO_EFFECT, field, "is ignored: the ingress has no certificate", fix)
+
+
+def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:
+    """A public group for the whole app that leaves all of its ports private."""
+    public = [route for route in routes if ingress.is_public(route)]
+    if public and not any(route.hosts or ingress.has_public_port(route) for route in public):
+        fix = f"give a port a host name, or a group of its own such as HAPROXY_{public[0].index}_GROUP"
+        yield Notice(Code.NO_EFFECT, _field("HAPROXY_GROUP"), "makes none of the app's ports public", fix)
 
 
 def _field(label: str) -> str:

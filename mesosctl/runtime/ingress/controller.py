@@ -8,9 +8,12 @@ from __future__ import annotations
 import argparse
 import asyncio
 import contextlib
+import functools
 import logging
 import os
+import secrets
 import signal
+import sys
 import time
 from collections.abc import Sequence
 from enum import Enum, auto
@@ -18,24 +21,29 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import REPORT_SECONDS, RouteFault, UrlReason
-from mesosctl.marathon_model.ingress import INTERNAL, IngressRoute
+from mesosctl.marathon_model.answers.serving import REPORT_SECONDS
+from mesosctl.marathon_model.deployment_groups import access_of, members
+from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError, write_atomically
 from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
-from mesosctl.runtime.ingress import certificate_list, listeners
+from mesosctl.runtime.ingress import certificate_list, proofs
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
 from mesosctl.runtime.ingress.acme.dehydrated import Dehydrated
 from mesosctl.runtime.ingress.acme.renewal import CertificateRenewal
-from mesosctl.runtime.ingress.configuration import ProxyBackend, backend_name, render
-from mesosctl.runtime.ingress.feed import FedRoutes, RouteFeed
-from mesosctl.runtime.ingress.plan import ProxyPlan, probed_addresses, report_of
-from mesosctl.runtime.ingress.reachability import Reachability, TaskAddress
+from mesosctl.runtime.ingress.certificate_list import CertificateChoice
+from mesosctl.runtime.ingress.configuration import KEEP_IDLE_TRIAL, ProxyContext, render
+from mesosctl.runtime.ingress.culprits import find_culprits
+from mesosctl.runtime.ingress.feed import RouteFeed
+from mesosctl.runtime.ingress.findings import IngressFindings, busy_ports
+from mesosctl.runtime.ingress.plan import ProxyPlan
+from mesosctl.runtime.ingress.planner import Planner
+from mesosctl.runtime.ingress.reachability import TaskAddress
 from mesosctl.runtime.ingress.reporter import IngressReporter
-from mesosctl.runtime.ingress.settings import IngressSettings, read_identity
+from mesosctl.runtime.ingress.settings import read_identity, read_settings
 
 log = logging.getLogger(__name__)
 
-_replace = msgspec.structs.replace
+_FAILURES = (HaproxyError, OSError, msgspec.MsgspecError)
 
 
 class _ProxyState(Enum):
@@ -48,29 +56,27 @@ class _ProxyState(Enum):
 class IngressController:
     def __init__(self, settings_file: Path) -> None:
         self._settings_file = settings_file
-        self._settings_text = b""
-        self._settings = self._read_settings()
+        self._settings = read_settings(settings_file)
         self._identity = read_identity(settings_file, self._settings)
         Path(self._settings.work_dir).mkdir(parents=True, exist_ok=True)
         Path(self._settings.run_dir, "empty").mkdir(parents=True, exist_ok=True)
         self._changed = asyncio.Event()
         self._feed = RouteFeed(lambda: self._settings, self._changed)
         self._reporter = IngressReporter(self._feed)
-        self._reachability = Reachability(self._changed)
+        self._findings = IngressFindings(self._changed)
         self._haproxy = Haproxy(self._settings)
         self._acme_client = Dehydrated()
         self._renewal = CertificateRenewal(self._settings.acme_dir, self._acme_client.order, self._changed)
+        self._planner = Planner(self._renewal.select)
+        self._probe_token = secrets.token_hex(16)
+        self._can_keep_idle = True
         self._state = _ProxyState.NOT_STARTED
-        self._layout: object = None
-        """Everything about the running configuration that only a reload can change."""
-        self._backends: dict[str, ProxyBackend] = {}
         self._applied: ProxyPlan | None = None
-        self._own_ports: set[int] = set()
-        self._listeners: dict[int, str] = {}
-        """The other programs that have service ports."""
-        self._refused: dict[IngressRoute, str] = {}
+        """The last plan that HAProxy has taken, with the slots as they are now."""
+        self._doubted_hosts: set[str] = set()
+        """The host names that a reload may have affected, until they are tried again."""
         self._servers_asked_at = 0.0
-        self._status = b""
+        self._written: dict[str, bytes] = {}
         self._is_stopping = False
 
     async def run(self) -> None:
@@ -78,6 +84,7 @@ class IngressController:
         for number in (signal.SIGTERM, signal.SIGINT):
             asyncio.get_running_loop().add_signal_handler(number, self._stop)
         asyncio.get_running_loop().add_signal_handler(signal.SIGHUP, self._renewal.retry_now)
+        self._can_keep_idle = not await self._haproxy.objection(KEEP_IDLE_TRIAL)
         async with ChallengeServer(lambda: self._settings, self._acme_client.challenge_answer).listening():
             await self._serve()
 
@@ -97,7 +104,7 @@ class IngressController:
         finally:
             for helper in helpers:
                 helper.cancel()
-            self._reachability.watch(())
+            self._findings.stop()
             await self._renewal.stop()
             await self._haproxy.stop()
 
@@ -105,107 +112,103 @@ class IngressController:
         self._is_stopping = True
         self._changed.set()
 
-    def _read_settings(self) -> IngressSettings:
-        text = self._settings_file.read_bytes()
-        if text == self._settings_text:
-            return self._settings
-        settings, self._settings_text = msgspec.json.decode(text, type=IngressSettings), text
-        return _replace(settings, addresses=tuple(filter(listeners.is_available, settings.addresses)))
-
     async def _update(self) -> None:
         refusal = ""
         try:
-            self._settings = self._read_settings()
-            self._identity = read_identity(self._settings_file, self._settings)
-            await self._apply(self._plan(self._feed.latest))
-        except (HaproxyError, OSError, msgspec.MsgspecError) as error:
+            self._read_settings()
+            await self._apply()
+        except _FAILURES as error:
             if self._state is _ProxyState.NOT_STARTED:
                 raise
             self._state, refusal = _ProxyState.UNCERTAIN, str(error)
-            with contextlib.suppress(HaproxyError):
-                await self._retire_tasks()
-        await self._report(refusal)
-        self._write_status(refusal or self._feed.trouble)
+            await self._retire_tasks()
+        assert self._applied is not None
+        await self._publish(self._applied, refusal)
 
-    def _plan(self, fed: FedRoutes) -> ProxyPlan:
-        settings = self._settings
-        plan = ProxyPlan(settings, fed, backends=[], faults={})
-        listening = {backend.route.port for backend in self._backends.values()}
-        for route in _merged(fed.routes):
-            is_public = not set(route.groups).isdisjoint(settings.groups)
-            if not is_public and route.groups and INTERNAL not in route.groups:
-                continue  # it is meant for another load balancer
-            layout, faults = _replace(route, instances=0, upstreams=()), []
-            if route.port and (fault := self._port_fault(route.port, is_ours=route.port in listening)):
-                layout = _replace(layout, port=None)
-                faults.append(fault)
-            if layout in self._refused:
-                message = f"HAProxy refuses the port with the index {route.index} ({self._refused[layout][:300]})"
-                faults.append(RouteFault(reason=UrlReason.REFUSED, message=message))
-            elif layout.port or layout.hosts:
-                present = self._backends.get(backend_name(route))
-                slots = assign_slots(route, present.slots if present else ())
-                plan.backends.append(ProxyBackend(layout, is_public, slots))
-            if faults:
-                plan.faults[route.owner] = faults
+    def _read_settings(self) -> None:
+        # The feed reconnects whenever it sees another object.
+        if (settings := read_settings(self._settings_file)) != self._settings:
+            self._settings = settings
+        self._identity = read_identity(self._settings_file, self._settings)
+
+    async def _apply(self) -> None:
+        plan, running = self._plan(), self._applied
+        if running and self._state is _ProxyState.LOADED and plan.layout == running.layout:
+            await self._change_slots(running.backends, plan.backends)
+        else:
+            plan = await self._without_culprits(plan)
+            await self._reload(plan)
+            self._doubted_hosts |= _affected_hosts(running, plan)
+        self._state, self._applied = _ProxyState.LOADED, plan
+        self._renewal.start_orders(plan.settings)
+
+    def _plan(self) -> ProxyPlan:
+        return self._planner.plan(self._settings, self._feed.latest, self._applied)
+
+    async def _change_slots(self, old: Sequence[ProxyBackend], new: Sequence[ProxyBackend]) -> None:
+        present = {backend.name: backend for backend in old}
+        if commands := [command for backend in new for command in slot_commands(present[backend.name], backend)]:
+            await self._haproxy.tell(commands)
+
+    async def _without_culprits(self, plan: ProxyPlan) -> ProxyPlan:
+        """A plan that HAProxy accepts. Raises HaproxyError if no certificate or route is to blame for a refusal."""
+        while objection := await self._objection(plan, plan.certificates, plan.backends):
+            culprits = await find_culprits(plan, functools.partial(self._objection, plan))
+            if culprits.keys() <= self._planner.refused.keys():
+                raise HaproxyError(f"HAProxy refuses its configuration: {objection}")
+            self._planner.refused |= culprits
+            plan = self._plan()
         return plan
 
-    def _port_fault(self, port: int, *, is_ours: bool) -> RouteFault | None:
-        if not self._settings.allows(port):
-            message = f"port {port} is not a free one of ingress.service_ports"
-            return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
-        if is_ours or not listeners.is_busy(self._settings.addresses, port):
-            self._listeners.pop(port, None)
-            return None
-        if port not in self._listeners:
-            self._listeners[port] = listeners.listener(port)
-        message = f"port {port} is in use by {self._listeners[port]}"
-        return RouteFault(reason=UrlReason.PORT_IN_USE, message=message, port=port)
+    async def _objection(
+        self, plan: ProxyPlan, certificates: CertificateChoice, backends: Sequence[ProxyBackend]
+    ) -> str:
+        certificate_list.write(plan.settings.run_dir, certificates)
+        return await self._haproxy.objection(render(self._context(plan), backends))
 
-    async def _apply(self, plan: ProxyPlan) -> None:
-        settings, backends = plan.settings, plan.backends
-        issued = self._renewal.select((host for backend in backends for host in backend.route.hosts), settings.acme)
-        certificates = ([Path(path).read_bytes() for path in settings.certificates], issued)
-        shapes = [(backend.route, backend.is_public, len(backend.slots)) for backend in backends]
-        layout = (settings, certificates, shapes)
-        if self._state is _ProxyState.LOADED and layout == self._layout:
-            commands = [line for new in backends for line in slot_commands(self._backends.get(new.name), new)]
-            if commands:
-                await self._haproxy.tell(commands)
-        elif not await self._reload(backends, issued):
-            self._changed.set()
+    def _context(self, plan: ProxyPlan) -> ProxyContext:
+        return ProxyContext(plan.settings, plan.ports, self._probe_token, self._can_keep_idle)
+
+    async def _reload(self, plan: ProxyPlan) -> None:
+        """The list of certificates is that of the check before."""
+        await self._retire_tasks()
+        await self._haproxy.load(render(self._context(plan), plan.backends))
+        log.info("HAProxy has loaded a configuration with %d routes", len(plan.backends))
+        for trouble in plan.troubles:
+            log.error("%s", trouble)
+
+    async def _retire_tasks(self) -> None:
+        """Update the slots of the running configuration, which is about to be replaced, or cannot be.
+
+        A backend whose app now asks for other access gets no new task: it would have the protection of the old one.
+        """
+        if self._applied is None:
             return
-        self._state, self._layout, self._applied = _ProxyState.LOADED, layout, plan
-        self._backends = {backend.name: backend for backend in backends}
-        self._renewal.start_orders(settings)
+        routes = {backend_name(member.route): member.route for member in members(self._feed.routes)}
+        before, after = self._applied.backends, []
+        for backend in before:
+            route = routes.get(backend.name, backend.route)
+            slots = assign_slots(route, backend.slots)[: len(backend.slots)]
+            if access_of(route) != access_of(backend.route):
+                slots = tuple(slot if slot in backend.slots else None for slot in slots)
+            after.append(backend._replace(slots=slots))
+        self._applied = self._applied._replace(backends=after)
+        with contextlib.suppress(HaproxyError):
+            await self._change_slots(before, after)
 
-    async def _reload(self, backends: list[ProxyBackend], issued: dict[str, str]) -> bool:
-        """Returns False if HAProxy has refused some routes, which the next plan leaves out."""
-        settings = self._settings
-        own_ports = {settings.http_port, settings.https_port} if settings.has_https else {settings.http_port}
-        for port in sorted(own_ports - self._own_ports):
-            if listeners.is_busy(settings.addresses, port):
-                raise HaproxyError(f"another program listens at port {port}")
-        certificate_list.write(settings, issued)
-        if objection := await self._haproxy.objection(render(settings, backends)):
-            await self._find_culprits(backends, objection)
-            return False
-        if self._state is not _ProxyState.NOT_STARTED:
-            with contextlib.suppress(HaproxyError):
-                await self._retire_tasks()
-        await self._haproxy.load(render(settings, backends))
-        self._own_ports = own_ports
-        log.info("HAProxy has loaded a configuration with %d routes", len(backends))
-        return True
-
-    async def _report(self, refusal: str) -> None:
-        if self._applied is None or self._applied.fed.revisions is None:
+    async def _publish(self, plan: ProxyPlan, refusal: str) -> None:
+        """Try the result, and tell Marathon and `mesosctl status`."""
+        served = proofs.served_names(plan, self._probe_token)
+        doubted_hosts, self._doubted_hosts = self._doubted_hosts, set()
+        self._findings.watch(plan, served, doubted_hosts=doubted_hosts, doubted_tasks=await self._failed_tasks(plan))
+        if plan.fed.revisions is None:
             self._reporter.offer(None)
-            return
-        self._reachability.watch(probed_addresses(self._applied), doubted=await self._failed_addresses())
-        self._reporter.offer(report_of(self._applied, self._identity, self._reachability, refusal))
+        else:
+            self._reporter.offer(self._findings.report(plan, self._identity, refusal, self._renewal.failures()))
+        self._write(proofs.SERVED_FILE, served)
+        self._write("status.json", self._status(plan, refusal))
 
-    async def _failed_addresses(self) -> set[TaskAddress]:
+    async def _failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
         """Those that HAProxy's checks have taken out. It is asked only every few seconds."""
         if time.monotonic() - self._servers_asked_at < REPORT_SECONDS:
             return set()
@@ -213,74 +216,54 @@ class IngressController:
         failed = await self._haproxy.failed_servers()
         return {
             slot
-            for backend in self._backends.values()
+            for backend in plan.backends
             for number, slot in enumerate(backend.slots)
             if slot and (backend.name, f"s{number}") in failed
         }
 
-    def _write_status(self, trouble: str) -> None:
-        backends = self._backends.values()
-        problems = [(app, note) for app, notes in self._feed.latest.problems.items() for note in notes]
-        busy_ports = []
-        for route, fault in self._applied.route_faults() if self._applied else ():
-            problems.append((route.app, fault.message))
-            if fault.reason == UrlReason.PORT_IN_USE and fault.port in self._listeners:
-                busy_ports.append({"app": route.app, "port": fault.port, "program": self._listeners[fault.port]})
-        document = {
-            "apps": len({backend.route.app for backend in backends}),
-            "tasks": sum(slot is not None for backend in backends for slot in backend.slots),
-            "trouble": trouble,
-            "problems": [f"{app}: {note}" for app, note in sorted(problems)],
-            "busy_ports": busy_ports,
+    def _status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
+        troubles = (refusal, *self._findings.troubles(plan), self._feed.trouble)
+        return {
+            "apps": len({route.app for route in plan.served}),
+            "tasks": len({(backend.route.owner, slot) for backend in plan.backends for slot in backend.slots if slot}),
+            "trouble": next(filter(None, troubles), ""),
+            "problems": self._findings.problems(plan, self._identity.name),
+            "busy_ports": busy_ports(plan, self._planner.port_holders),
             "acme": self._renewal.report(),
         }
-        if (status := msgspec.json.encode(document)) != self._status:
+
+    def _write(self, name: str, document: object) -> None:
+        if (content := msgspec.json.encode(document)) != self._written.get(name):
             with contextlib.suppress(OSError):  # a full disk must not end the service
-                write_atomically(Path(self._settings.run_dir, "status.json"), status + b"\n")
-                self._status = status
-
-    async def _retire_tasks(self) -> None:
-        """Update the slots of the running configuration, which is about to be replaced, or cannot be."""
-        routes = {backend_name(route): route for route in _merged(self._feed.routes)}
-        commands: list[str] = []
-        for name, old in self._backends.items():
-            slots = assign_slots(routes.get(name, old.route), old.slots)[: len(old.slots)]
-            self._backends[name] = old._replace(slots=slots)
-            commands += slot_commands(old, self._backends[name])
-        if commands:
-            await self._haproxy.tell(commands)
-
-    async def _find_culprits(self, backends: Sequence[ProxyBackend], objection: str) -> None:
-        """Note the routes that HAProxy refuses, so that the others work. Raises HaproxyError if it is none of them."""
-        count = len(self._refused)
-        if not await self._haproxy.objection(render(self._settings, ())):
-            unchanged = {backend.route for backend in self._backends.values()}
-            for backend in (backend for backend in backends if backend.route not in unchanged):
-                if reason := await self._haproxy.objection(render(self._settings, [backend])):
-                    self._refused[backend.route] = reason
-        if len(self._refused) == count:
-            raise HaproxyError(f"HAProxy refuses its configuration: {objection}")
+                write_atomically(Path(self._settings.run_dir, name), content + b"\n")
+                self._written[name] = content
 
 
-def _merged(routes: Sequence[IngressRoute]) -> list[IngressRoute]:
-    """The apps of a deployment group share the route of the first."""
-    merged: dict[object, IngressRoute] = {}
-    for route in routes:
-        if (first := merged.setdefault(route.owner, route)) is not route:
-            upstreams = first.upstreams + route.upstreams
-            merged[route.owner] = _replace(first, upstreams=upstreams, instances=first.instances + route.instances)
-    return list(merged.values())
+def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:
+    """The host names for which a reload may have changed what a client gets."""
+    if old is None:
+        return set()
+    before, after = ({backend.route for backend in plan.backends} for plan in (old, new))
+    is_general = (old.settings, old.ports, old.certificates) != (new.settings, new.ports, new.certificates)
+    return {host for route in (after if is_general else before ^ after) for host in route.hosts}
+
+
+async def _probe(settings_file: Path) -> None:
+    file = Path(read_settings(settings_file).run_dir, proofs.SERVED_FILE)
+    results = await proofs.probe_all(msgspec.json.decode(file.read_bytes(), type=proofs.ServedNames))
+    sys.stdout.buffer.write(msgspec.json.encode({"names": results}) + b"\n")
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="mesos-ingress", description="Run HAProxy for the apps of a Marathon.")
     parser.add_argument("settings", type=Path, help="the file of settings, as JSON")
-    settings_file = parser.parse_args().settings
+    parser.add_argument("--probe", action="store_true", help="try each host name of the running ingress, and exit")
+    arguments = parser.parse_args()
     logging.basicConfig(level=logging.INFO, format="%(levelname)s %(message)s")
     os.umask(0o077)
     try:
-        asyncio.run(IngressController(settings_file).run())
-    except (HaproxyError, OSError, msgspec.MsgspecError) as error:
+        asyncio.run(_probe(arguments.settings) if arguments.probe else IngressController(arguments.settings).run())
+    except _FAILURES as error:
         log.error("%s", error)
         return 1
     return 0

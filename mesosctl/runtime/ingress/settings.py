@@ -8,6 +8,8 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.marathon_model.acme_names import may_order
+from mesosctl.marathon_model.ingress import IngressFacts
+from mesosctl.runtime.ingress import listeners
 
 
 class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -26,6 +28,20 @@ class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 
     def allows(self, name: str) -> bool:
         return may_order(name, self.domains)
+
+
+class IngressPolicy(msgspec.Struct, frozen=True, kw_only=True):
+    """`policy.json`, next to the settings. It is a file of its own because earlier releases refuse new settings."""
+
+    trusted_proxies: tuple[str, ...] = ()
+    """The networks whose `X-Forwarded-` headers are believed."""
+    private_ports: bool = False
+    """Whether a service port is public only if the port's own labels ask for that."""
+    strict_headers: bool = False
+    """Whether all forwarding headers of other clients are removed."""
+    strict_paths: bool = False
+    """Whether a path prefix ends at a slash, and `..` is refused below it."""
+    cookie_per_app: bool = False
 
 
 class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
@@ -56,6 +72,12 @@ class IngressSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, k
     internal_networks: tuple[str, ...] = ()
     timeout: int = 30
     """Seconds that a client or a task may be silent during an HTTP request."""
+    policy: IngressPolicy = IngressPolicy()
+
+    @property
+    def facts(self) -> IngressFacts:
+        """Answers who reaches a route, as it does for Marathon."""
+        return IngressFacts(public_groups=frozenset(self.groups), private_ports=self.policy.private_ports)
 
     @property
     def acme_dir(self) -> Path:
@@ -79,6 +101,17 @@ class IngressIdentity(msgspec.Struct, frozen=True, kw_only=True):
     """At which clients reach this host."""
     hosts: tuple[str, ...] = ()
     """The names of all ingress hosts."""
+
+
+def read_settings(file: Path) -> IngressSettings:
+    """With the policy, and with the addresses that this host has. Raises OSError and MsgspecError."""
+    settings = msgspec.json.decode(file.read_bytes(), type=IngressSettings)
+    try:
+        policy = msgspec.json.decode(file.with_name("policy.json").read_bytes(), type=IngressPolicy)
+    except FileNotFoundError:
+        policy = settings.policy
+    addresses = tuple(filter(listeners.is_available, settings.addresses))
+    return msgspec.structs.replace(settings, addresses=addresses, policy=policy)
 
 
 def read_identity(settings_file: Path, settings: IngressSettings) -> IngressIdentity:

@@ -42,9 +42,9 @@ class IngressState:
     apps: int = 0
     tasks: int = 0
     trouble: str = ""
-    """Why its routes may be out of date."""
+    """Why its routes may be out of date, or a certificate or a port is not served."""
     problems: tuple[str, ...] = ()
-    """Those of single apps."""
+    """Those of single apps, such as tasks that HAProxy cannot reach."""
     busy_ports: tuple[BusyPort, ...] = ()
     acme: tuple[AcmeCertificate, ...] = ()
 
@@ -76,7 +76,7 @@ class Ingresses:
 
     def describe(self, unasked: frozenset[str]) -> Description:
         if not self.addresses:
-            return Description("not serving", level="bad", missing=self.missing)
+            return Description("not serving", level="bad", missing=self.missing, trouble=self.trouble)
         more = len(self.problems) - _SHOWN_PROBLEMS
         certified = self.acme_names - len(self.acme_missing)
         return Description.of(
@@ -91,14 +91,16 @@ class Ingresses:
 
 
 def ask(cluster: Cluster, host: Host) -> str:
-    return f'! {service.answers(cluster)} || tell ingress "$(cat {service.STATUS_FILE} 2>/dev/null)"\n'
+    """The controller also runs while another program has the port of HTTP, and its report then says which."""
+    report = f'"$(cat {service.STATUS_FILE} 2>/dev/null)"'
+    return f"if {service.answers(cluster)}; then tell ingress {report}; else tell ingress_closed {report}; fi\n"
 
 
 def read(answer: PrintedValues) -> IngressState:
     try:
         report = json.loads(answer.first("ingress"))
     except ValueError:
-        return IngressState(serving=False)
+        return IngressState(serving=False, trouble=_why_closed(answer))
     return IngressState(
         serving=True,
         apps=report["apps"],
@@ -108,6 +110,13 @@ def read(answer: PrintedValues) -> IngressState:
         busy_ports=tuple(BusyPort(**port) for port in report.get("busy_ports", ())),
         acme=tuple(AcmeCertificate(**certificate) for certificate in report.get("acme", ())),
     )
+
+
+def _why_closed(answer: PrintedValues) -> str:
+    try:
+        return str(json.loads(answer.first("ingress_closed"))["trouble"])
+    except ValueError:
+        return ""
 
 
 def failures(state: IngressState) -> Iterator[HostFailure]:
@@ -126,9 +135,10 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
     if not statuses:
         return None
     standings = {name: status.standings.get(Role.INGRESS) for name, status in statuses.items()}
-    serving = {name: state for name, state in standings.items() if isinstance(state, IngressState) and state.serving}
-    certificates = [each for state in serving.values() for each in state.acme]
-    troubles = (f"{name}: {trouble}" for name, state in serving.items() if (trouble := _trouble(state)))
+    states = {name: state for name, state in standings.items() if isinstance(state, IngressState)}
+    serving = {name: state for name, state in states.items() if state.serving}
+    certificates = [certificate for state in serving.values() for certificate in state.acme]
+    troubles = (f"{name}: {printable(trouble)}" for name, state in states.items() if (trouble := _trouble(state)))
     return Ingresses(
         missing=tuple(name for name in statuses if name not in serving),
         addresses=tuple(address(cluster, cluster.host(name)) for name in serving),
@@ -136,8 +146,8 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ingresses | None:
         tasks=max((state.tasks for state in serving.values()), default=0),
         trouble=next(troubles, ""),
         problems=tuple(dict.fromkeys(problem for state in serving.values() for problem in state.problems)),
-        acme_names=len({each.name for each in certificates}),
-        acme_missing=tuple(sorted({each.name for each in certificates if not each.is_valid})),
+        acme_names=len({certificate.name for certificate in certificates}),
+        acme_missing=tuple(sorted({certificate.name for certificate in certificates if not certificate.is_valid})),
     )
 
 

@@ -31,7 +31,10 @@ SERVICE = "mesos-ingress"
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
 FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, STATUS_FILE = f"{FOLDER}/settings.json", f"{RUN_DIR}/status.json"
-IDENTITY_FILE = f"{FOLDER}/identity.json"
+IDENTITY_FILE, POLICY_FILE = f"{FOLDER}/identity.json", f"{FOLDER}/policy.json"
+PROGRAM = f"{CURRENT}/libexec/mesos/{SERVICE}"
+PROBE = f"{PROGRAM} {SETTINGS_FILE} --probe"
+"""A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 _OLDEST = {"debian": 12, "ubuntu": 22, "redhat": 9}
 """The first releases with HAProxy 2.4."""
@@ -50,17 +53,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         removed = ServiceRemoved(name=SERVICE, manager=facts.init)
         return [removed, *(FileReverted(path=path) for path in (UNIT, *written_files(facts)))]
     chains, data_dir = certificates(cluster, host), cluster.settings(Ingress).data_dir
-    identity = File(path=IDENTITY_FILE, content=_identity(cluster, host), mode="0600")
-    files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
-    unit = IngressUnit(cluster.name, f"{CURRENT}/libexec/mesos/{SERVICE}", SETTINGS_FILE)
+    plain_files = {IDENTITY_FILE: _identity(cluster, host), POLICY_FILE: _policy(cluster)}
+    secret_files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
+    unit = IngressUnit(cluster.name, PROGRAM, SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
     return [
         *haproxy_package(cluster, facts, *acme.packages(cluster)),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
-        *(File(path=path, content=content, mode="0600", secret=True) for path, content in files.items()),
-        identity,
-        *(FileReverted(path=path) for path in written_files(facts) if path not in (*files, IDENTITY_FILE)),
+        *(File(path=path, content=content, mode="0600") for path, content in plain_files.items()),
+        *(File(path=path, content=content, mode="0600", secret=True) for path, content in secret_files.items()),
+        *(FileReverted(path=path) for path in written_files(facts) if path not in (*plain_files, *secret_files)),
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=ready, member=f"! {{ {ready}; }} || echo serving", start=False),
     ]
@@ -90,7 +93,7 @@ def haproxy_package(cluster: Cluster, facts: Facts, *further_packages: str) -> l
 
 
 def certificates(cluster: Cluster, host: Host) -> dict[str, str]:
-    """Chains with their keys, by path. HAProxy prefers the first that has the requested name."""
+    """Chains with their keys, by path. A name gets the first valid one that has it."""
     given = enumerate(cluster.settings(Ingress).certificates, 1)
     chains = {f"{FOLDER}/certificate-{number}.pem": f"{secret.reveal()}\n" for number, secret in given}
     if cluster.vault and (own := cluster.vault.hosts.get(ingress_principal(host.name))):
@@ -128,6 +131,19 @@ def _identity(cluster: Cluster, host: Host) -> str:
     """What the host tells Marathon about itself and its peers."""
     hosts = [peer.name for peer in cluster.with_role(Role.INGRESS)]
     return json.dumps({"name": host.name, "address": host.address, "hosts": hosts}, indent=2) + "\n"
+
+
+def _policy(cluster: Cluster) -> str:
+    """The settings that release 0.3 would refuse in the file of settings."""
+    declared = cluster.settings(Ingress)
+    document = {
+        "trusted_proxies": declared.trusted_proxies,
+        "private_ports": declared.private_ports,
+        "strict_headers": declared.strict_headers or bool(declared.trusted_proxies),
+        "strict_paths": declared.strict_paths,
+        "cookie_per_app": declared.cookie_per_app,
+    }
+    return json.dumps(document, indent=2) + "\n"
 
 
 def _login(cluster: Cluster, host: Host) -> str:

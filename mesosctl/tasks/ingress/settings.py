@@ -36,6 +36,11 @@ class Ingress:
     data_dir: str = "/var/lib/mesos-ingress"
     timeout: int = 30
     """Seconds."""
+    trusted_proxies: tuple[str, ...] = ()
+    private_ports: bool = False
+    strict_headers: bool = False
+    strict_paths: bool = False
+    cookie_per_app: bool = False
 
     @property
     def ranges(self) -> list[tuple[int, int]]:
@@ -104,4 +109,14 @@ SETTINGS = Section(
     Key("acme", _ACME, _ACME.doc),
     Key("data_dir", form.DIRECTORY, "Directory of the last routes, and of the certificates from ACME."),
     Key("timeout", Integer(1, 86400), "Seconds that a client or a task may be silent during an HTTP request."),
+    Key(
+        "trusted_proxies",
+        ListOf(form.NETWORK, example="192.0.2.0/28"),
+        "Load balancers in front of the ingress, whose X-Forwarded- headers are believed. Implies `strict_headers`.",
+        example="[192.0.2.0/28]",
+    ),
+    Key("private_ports", BOOLEAN, "A service port is public only if that port's own labels ask for it."),
+    Key("strict_headers", BOOLEAN, "Remove Forwarded, X-Real-IP and all X-Forwarded- headers that clients send."),
+    Key("strict_paths", BOOLEAN, "A path prefix ends at a slash, and `..` cannot lead out of it."),
+    Key("cookie_per_app", BOOLEAN, "Each sticky app has a cookie of its own."),
 )

@@ -10,6 +10,7 @@ import msgspec
 
 from mesosctl.marathon_model import App, Group, PortMapping, RunSpec
 from mesosctl.marathon_model.answers.serving import RouteRevision
+from mesosctl.marathon_model.deployment_groups import members
 from mesosctl.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 
@@ -37,6 +38,8 @@ class AppRoutes(NamedTuple):
     """What its labels ask for."""
     lost: dict[IngressClaim, str]
     """Of that, what belongs to another app, with its id."""
+    private_ports: set[int]
+    """The indexes of service ports that it does not publish, or an app that shares its tasks does not."""
 
     @property
     def problems(self) -> list[str]:
@@ -72,7 +75,8 @@ class RouteTable:
         """A route without what other apps have, and with its tasks."""
         hosts = tuple(host for host in requested.hosts if not owned.holder(requested, f"host name {host}"))
         port = None if owned.holder(requested, f"port {requested.port}") else requested.port
-        layout = _replace(requested, hosts=hosts, port=port)
+        publishes_port = requested.publishes_port and requested.index not in owned.private_ports
+        layout = _replace(requested, hosts=hosts, port=port, publishes_port=publishes_port, instances=0)
         upstreams = tuple(sorted(self._upstreams(layout), key=lambda upstream: upstream.task))
         revision = RouteRevision(_digest(layout), _digest(upstreams), _is_probed(owned.app, layout))
         return LiveRoute(_replace(layout, instances=owned.app.instances, upstreams=upstreams), revision)
@@ -89,7 +93,8 @@ class RouteTable:
                     holder = holders.setdefault(claim, route)
                     if holder.owner != route.owner:
                         lost[claim] = holder.app
-            settled[app.id] = AppRoutes(app, exposed, lost)
+            settled[app.id] = AppRoutes(app, exposed, lost, set())
+        _settle_deployment_groups(settled)
         return settled
 
     def _upstreams(self, route: IngressRoute) -> Iterator[Upstream]:
@@ -106,6 +111,15 @@ class RouteTable:
                     yield Upstream(instance.task_id, *address)
                 elif healthy is not False:
                     yield Upstream(instance.task_id, *address, "unknown")
+
+
+def _settle_deployment_groups(apps: Mapping[str, AppRoutes]) -> None:
+    for member in members(route for owned in apps.values() for route in owned.exposure.routes):
+        owned = apps[member.route.app]
+        for claim, holder in member.lost:
+            owned.lost.setdefault(claim, holder)
+        if not member.route.publishes_port:
+            owned.private_ports.add(member.route.index)
 
 
 def _seniority(app: App) -> tuple[bool, str, str]:

@@ -161,7 +161,7 @@ class Serving:
             url="",
             port_index=route.index,
             state=UrlState.UNKNOWN,
-            public=not facts.public_groups.isdisjoint(route.groups),
+            public=facts.is_public(route),
             required=is_asked_for and port.owned.app.instances > 0 and facts.serves(route),
         )
         for name in route.hosts:
@@ -169,6 +169,7 @@ class Serving:
             finding = self._on_all(port, hosts, name)
             yield _with(_replace(template, url=url, host_name=name), finding)
 
+        template = _replace(template, public=facts.has_public_port(port.live.route))
         # A port that has a host name is asked for at that name. Its service port is an extra, unless a label sets it.
         if route.hosts and f"HAPROXY_{route.index}_PORT" not in port.owned.app.labels:
             template, is_asked_for = _replace(template, required=False), False
@@ -206,9 +207,9 @@ class Serving:
                 return _Finding(UrlState.NOT_SERVED, UrlReason.REFUSED, message, (host,), port.age)
             return catching_up
         for fault in report.faults.get(port.key, ()):
-            if not fault.task and (fault.port is None or name is None):
+            if fault.concerns(name):
                 return self._faulty(port, host, [fault], f"{fault.message} on {host}")
-        if name and port.requested.redirects and report.https_port is None:
+        if name and port.requested.redirects and _facts(report).lacks_https:
             message = "it redirects to HTTPS, but the ingress has no certificate"
             return _Finding(UrlState.NOT_SERVED, UrlReason.NO_HTTPS, message, (host,), port.age)
         if not port.ready:
@@ -304,5 +305,7 @@ def _facts(report: IngressReport) -> IngressFacts:
         http_port=report.http_port,
         https_port=report.https_port or 443,
         service_ports=report.service_ports,
+        private_ports=report.private_ports,
+        has_proxies=report.has_proxies,
         is_reported=True,
     )

@@ -1,0 +1,159 @@
+"""Tries what HAProxy has taken, and says what it has found: to Marathon in a report, and to `mesosctl status`."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Collection, Iterator, Mapping
+
+import msgspec
+
+from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
+from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.runtime.ingress.certificate_list import is_address
+from mesosctl.runtime.ingress.plan import ProxyPlan
+from mesosctl.runtime.ingress.proofs import Disproof, ProofFault, ServedName, ServedNames, disprove_route
+from mesosctl.runtime.ingress.reachability import TaskAddress, connection_error
+from mesosctl.runtime.ingress.settings import IngressIdentity
+from mesosctl.runtime.ingress.trials import Trials
+
+_LONGEST_MESSAGE = 400
+
+
+class IngressFindings:
+    def __init__(self, changed: asyncio.Event) -> None:
+        self._served: ServedNames | None = None
+        self._names = Trials[ServedName, Disproof](self._disprove, changed)
+        self._tasks = Trials[TaskAddress, str](connection_error, changed)
+
+    def watch(
+        self,
+        plan: ProxyPlan,
+        served: ServedNames,
+        *,
+        doubted_hosts: Collection[str],
+        doubted_tasks: Collection[TaskAddress],
+    ) -> None:
+        """Try what is new in the plan that HAProxy has taken, and what is doubted once more."""
+        self._served = served
+        self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
+        addresses = {(upstream.host, upstream.port) for route in _probed_routes(plan) for upstream in route.upstreams}
+        self._tasks.watch(addresses, doubted=doubted_tasks)
+
+    def stop(self) -> None:
+        self._names.watch(set())
+        self._tasks.watch(set())
+
+    def report(
+        self, plan: ProxyPlan, identity: IngressIdentity, refusal: str, failed_orders: dict[str, str]
+    ) -> IngressReport:
+        """`refusal` is the reason why HAProxy takes no newer plan."""
+        settings = plan.settings
+        keys = {_key(route) for route in plan.fed.routes}
+        revisions = {key: revision for key, revision in (plan.fed.revisions or {}).items() if key in keys}
+        for key in revisions.keys() & map(_key, self._untried_routes(plan)):
+            revisions[key] = msgspec.structs.replace(revisions[key], tasks="")
+        faults: dict[str, list[RouteFault]] = {}
+        for route, fault in (*plan.route_faults(), *self._name_faults(plan), *self._task_faults(plan)):
+            faults.setdefault(_key(route), []).append(fault)
+        for key, upstreams in plan.fed.unresolved.items():
+            for upstream in upstreams:
+                faults.setdefault(key, []).append(_unreachable(upstream.task, f"cannot resolve {upstream.host}"))
+        return IngressReport(
+            host=identity.name,
+            address=identity.address,
+            hosts=identity.hosts,
+            http_port=settings.http_port,
+            https_port=settings.https_port if settings.has_https else None,
+            groups=settings.groups,
+            service_ports=settings.service_ports,
+            private_ports=settings.policy.private_ports,
+            has_proxies=bool(settings.policy.trusted_proxies),
+            revisions=revisions,
+            faults={key: tuple(of_route) for key, of_route in faults.items()},
+            uncertified=frozenset(_uncertified(plan)),
+            failed_orders=failed_orders,
+            refusal=refusal[:_LONGEST_MESSAGE],
+        )
+
+    def troubles(self, plan: ProxyPlan) -> list[str]:
+        """The faults of this host. If a name reaches another app, the apps' labels are to blame."""
+        disproofs = self._names.failures.values()
+        return [*plan.troubles, *sorted(message for fault, message in disproofs if fault is not ProofFault.ROUTE)]
+
+    def problems(self, plan: ProxyPlan, host: str) -> list[str]:
+        """Those of single apps. What keeps clients from an app comes first, because `status` shows only a few."""
+        unreachable: dict[IngressRoute, list[RouteFault]] = {}
+        for route, fault in self._task_faults(plan):
+            unreachable.setdefault(route, []).append(fault)
+        outages = [
+            f"{route.app}: {host} cannot reach {len(faults)} of its {len(route.upstreams)} tasks: {faults[0].message}"
+            for route, faults in unreachable.items()
+        ]
+        outages += [f"{route.app}: {fault.message}" for route, fault in self._name_faults(plan)]
+        outages += [f"{route.app}: {fault.message}" for route, fault in plan.route_faults() if not fault.host_name]
+        of_labels = [f"{app}: {note}" for app, notes in plan.fed.problems.items() for note in notes]
+        return [*sorted(outages), *sorted(of_labels)]
+
+    async def _disprove(self, name: ServedName) -> Disproof | None:
+        assert self._served is not None
+        return await disprove_route(self._served, name)
+
+    def _untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
+        yield from (route for route, _ in _routes_with(plan, self._names.untried))
+        for route in _probed_routes(plan) if self._tasks.untried else ():
+            if any((upstream.host, upstream.port) in self._tasks.untried for upstream in route.upstreams):
+                yield route
+
+    def _name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+        for route, name in _routes_with(plan, self._names.failures.keys()):
+            message = self._names.failures[name].message[:_LONGEST_MESSAGE]
+            yield route, RouteFault(reason=UrlReason.MISROUTED, message=message, host_name=name.host)
+
+    def _task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
+        for route in _probed_routes(plan) if self._tasks.failures else ():
+            for upstream in route.upstreams:
+                if error := self._tasks.failures.get((upstream.host, upstream.port)):
+                    yield route, _unreachable(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
+
+
+def busy_ports(plan: ProxyPlan, holders: Mapping[int, str]) -> list[dict[str, object]]:
+    """The service ports that other programs have."""
+    return [
+        {"app": route.app, "port": fault.port, "program": holders[fault.port]}
+        for route, fault in plan.route_faults()
+        if fault.reason == UrlReason.PORT_IN_USE and fault.port is not None and fault.port in holders
+    ]
+
+
+def _key(route: IngressRoute) -> str:
+    return route_key(route.app, route.index)
+
+
+def _routes_with(plan: ProxyPlan, names: Collection[ServedName]) -> Iterator[tuple[IngressRoute, ServedName]]:
+    """The routes that have these names. Those of a deployment group may have the same."""
+    by_url = {(name.host, name.path): name for name in names}
+    for route in plan.served if by_url else ():
+        for url in ((host, path) for host in route.hosts for path in route.paths or ["/"]):
+            if url in by_url:
+                yield route, by_url[url]
+
+
+def _probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
+    revisions = plan.fed.revisions or {}
+    for route in plan.served:
+        if (revision := revisions.get(_key(route))) and revision.probed:
+            yield route
+
+
+def _unreachable(task: str, message: str) -> RouteFault:
+    return RouteFault(reason=UrlReason.TASKS_UNREACHABLE, message=message[:_LONGEST_MESSAGE], task=task)
+
+
+def _uncertified(plan: ProxyPlan) -> Iterator[str]:
+    settings = plan.settings
+    if not settings.has_https:
+        return
+    for name in (host for backend in plan.backends for host in backend.route.hosts):
+        is_ordered = settings.acme and settings.acme.allows(name)
+        if not (is_ordered or is_address(name) or plan.certificates.certifying(name)):
+            yield name

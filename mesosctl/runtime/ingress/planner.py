@@ -1,0 +1,150 @@
+"""Decides what HAProxy serves. Whatever it cannot have is left out and reported, so that the rest works."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Iterable
+from pathlib import Path
+
+import msgspec
+
+from mesosctl.marathon_model.answers.serving import RouteFault, UrlReason, route_key
+from mesosctl.marathon_model.deployment_groups import GroupMember, members
+from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
+from mesosctl.runtime.balancing.slots import assign_slots
+from mesosctl.runtime.ingress import certificate_list, listeners
+from mesosctl.runtime.ingress.certificate_list import CertificateChoice, ServerCertificate
+from mesosctl.runtime.ingress.feed import FedRoutes
+from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
+from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
+
+_replace = msgspec.structs.replace
+
+IssuedChains = Callable[[Iterable[str], AcmeSettings | None], dict[str, str]]
+"""Given the served host names, returns the chains from ACME by name."""
+
+
+class Planner:
+    def __init__(self, issued_chains: IssuedChains) -> None:
+        self._issued_chains = issued_chains
+        self.refused: dict[IngressRoute | ServerCertificate, str] = {}
+        """What HAProxy does not load, with its reason. Routes are without their tasks."""
+        self.port_holders: dict[int, str] = {}
+        """The other programs that have ports which the ingress wants."""
+
+    def plan(self, settings: IngressSettings, fed: FedRoutes, running: ProxyPlan | None) -> ProxyPlan:
+        listening = running.listening if running else set()
+        ports, port_troubles = self._web_ports(settings, running.ports if running else WebPorts(), listening)
+        present_slots = {backend.name: backend.slots for backend in (running.backends if running else ())}
+        facts, fed_routes = settings.facts, {(route.app, route.index): route for route in fed.routes}
+        backends, served, faults = [], [], {}
+        for member in members(filter(facts.serves, fed.routes)):
+            route = member.route
+            layout, of_route = self._servable_part(member, settings, listening)
+            of_route += _faults_of_host_names(route, port_troubles)
+            if layout and (layout.port or layout.hosts):
+                slots = assign_slots(route, present_slots.get(backend_name(route), ()))
+                backends.append(ProxyBackend(layout, facts.is_public(route), slots))
+            if layout and (layout.port or layout.hosts or member.shared):
+                served.append(fed_routes[route.app, route.index])
+            if of_route:
+                faults[route_key(route.app, route.index)] = of_route
+        certificates, certificate_troubles = self._certificates(settings, backends)
+        return ProxyPlan(
+            settings=settings,
+            fed=fed,
+            ports=ports,
+            certificates=certificates,
+            backends=backends,
+            served=served,
+            faults=faults,
+            troubles=[*port_troubles, *certificate_troubles],
+        )
+
+    def _servable_part(
+        self, member: GroupMember, settings: IngressSettings, listening: set[int]
+    ) -> tuple[IngressRoute | None, list[RouteFault]]:
+        """A route without its tasks and without what cannot be served, and the reasons for that."""
+        layout = _replace(member.own_part, instances=0, upstreams=())
+        faults = []
+        if member.route.port and (fault := self._port_fault(settings, member.route.port, listening)):
+            layout = _replace(layout, port=None)
+            faults.append(fault)
+        if self.refused and layout in self.refused:
+            message = f"HAProxy refuses the port with the index {layout.index} ({self.refused[layout]})"
+            return None, [*faults, RouteFault(reason=UrlReason.REFUSED, message=message)]
+        return layout, faults
+
+    def _port_fault(self, settings: IngressSettings, port: int, listening: set[int]) -> RouteFault | None:
+        if not settings.allows(port):
+            message = f"port {port} is not a free one of ingress.service_ports"
+            return RouteFault(reason=UrlReason.PORT_NOT_ALLOWED, message=message, port=port)
+        if occupation := self._occupation(settings, port, listening):
+            return RouteFault(reason=UrlReason.PORT_IN_USE, message=occupation, port=port)
+        return None
+
+    def _web_ports(
+        self, settings: IngressSettings, present: WebPorts, listening: set[int]
+    ) -> tuple[WebPorts, list[str]]:
+        """While another program has a port, the previous one stays open, if there is one."""
+        wanted = WebPorts(settings.http_port, settings.https_port if settings.has_https else None)
+        ports, troubles = [], []
+        for port, previous in zip(wanted, present, strict=True):
+            if port and (occupation := self._occupation(settings, port, listening)):
+                ports.append(None if previous in wanted else previous)
+                troubles.append(occupation)
+            else:
+                ports.append(port)
+        return WebPorts(*ports), troubles
+
+    def _occupation(self, settings: IngressSettings, port: int, listening: set[int]) -> str:
+        """Says which other program has a port; "" if none has."""
+        if port in listening or not listeners.is_busy(settings.addresses, port):
+            self.port_holders.pop(port, None)
+            return ""
+        if port not in self.port_holders:
+            self.port_holders[port] = listeners.listener(port)
+        return f"port {port} is in use by {self.port_holders[port]}"
+
+    def _certificates(
+        self, settings: IngressSettings, backends: list[ProxyBackend]
+    ) -> tuple[CertificateChoice, list[str]]:
+        """The choice, and why certificates are left out of it."""
+        troubles: list[str] = []
+
+        def is_loadable(certificate: ServerCertificate) -> bool:
+            if certificate in self.refused:
+                troubles.append(f"HAProxy refuses {certificate.source} ({self.refused[certificate]})")
+            return certificate not in self.refused
+
+        files = list(filter(is_loadable, _read_certificates(settings.certificates, troubles)))
+        acme = settings.acme
+        if acme:
+            usable = {certificate.source for certificate in files}
+            acme = _replace(acme, own_certificates=tuple(path for path in acme.own_certificates if path in usable))
+        chains = self._issued_chains((host for backend in backends for host in backend.route.hosts), acme)
+        from_acme = {name: certificate_list.from_acme(name, chain) for name, chain in chains.items()}
+        issued = {name: certificate for name, certificate in from_acme.items() if is_loadable(certificate)}
+        return certificate_list.choose(files, issued, time.time()), troubles
+
+
+def _faults_of_host_names(route: IngressRoute, port_troubles: list[str]) -> list[RouteFault]:
+    return [
+        RouteFault(reason=UrlReason.PORT_IN_USE, message=trouble, host_name=host)
+        for trouble in port_troubles
+        for host in route.hosts
+    ]
+
+
+def _read_certificates(paths: Iterable[str], troubles: list[str]) -> list[ServerCertificate]:
+    """Adds to `troubles`."""
+    certificates = []
+    for path in paths:
+        try:
+            certificates.append(certificate_list.parse(path, Path(path).read_text(encoding="utf-8")))
+        except OSError as error:
+            troubles.append(f"cannot read {path}: {error.strerror}")
+        except ValueError:
+            troubles.append(f"{path} is not a certificate")
+    return certificates

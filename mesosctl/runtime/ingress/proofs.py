@@ -1,0 +1,191 @@
+"""Tries host names as a client does: with a handshake and a request to the running HAProxy.
+
+The controller does that after each change, without troubling any task. `--probe` goes on to a task of each name.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import hashlib
+import re
+import ssl
+from enum import StrEnum
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.marathon_model.answers.serving import route_key
+from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
+
+SERVED_FILE = "served.json"
+PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"
+
+_ANSWER_SECONDS = 8.0
+_PARALLEL_PROBES = 32
+_PAUSES = (0.05, 0.5)
+"""Before further tries: just after a reload, the previous worker may still accept a connection."""
+_LOOPBACK = {"0.0.0.0": "127.0.0.1", "::": "::1"}
+
+
+class ProbeDepth(StrEnum):
+    ROUTE = "route"
+    """HAProxy answers, from the backend that it has chosen."""
+    TASK = "task"
+    """A task gets `OPTIONS /`, and any answer counts."""
+
+
+class ProofFault(StrEnum):
+    CONNECTION = "connection"
+    CERTIFICATE = "certificate"
+    ROUTE = "route"
+    NO_TASK = "no-task"
+    TASK = "task"
+
+
+class Disproof(NamedTuple):
+    fault: ProofFault
+    message: str
+
+
+class ServedName(msgspec.Struct, frozen=True, kw_only=True):
+    """What a client must get for a host name and a path."""
+
+    app: str
+    index: int
+    host: str
+    path: str
+    certificate: str
+    """Its SHA-256; "" without HTTPS."""
+    certified: bool
+    """Whether that certificate has the name."""
+
+    @property
+    def url(self) -> str:
+        return self.host if self.path == "/" else self.host + self.path
+
+
+class ServedNames(msgspec.Struct, frozen=True, kw_only=True):
+    """The content of `SERVED_FILE`. Only root may read it, because of the token."""
+
+    address: str
+    ports: WebPorts
+    token: str
+    names: list[ServedName]
+    without_tasks: list[str]
+    """Routes, by `route_key`."""
+
+
+class _HeadOfAnswer(NamedTuple):
+    status: int
+    route: str
+    certificate: str
+
+
+def served_names(plan: ProxyPlan, token: str) -> ServedNames:
+    has_https, certificates = plan.ports.https is not None, plan.certificates
+    names = [
+        ServedName(
+            app=route.app,
+            index=route.index,
+            host=host,
+            path=path,
+            certificate=certificates.served_for(host).fingerprint if has_https else "",
+            certified=has_https and certificates.certifying(host) is not None,
+        )
+        for route in (backend.route for backend in plan.backends)
+        for host in route.hosts
+        for path in route.paths or ["/"]
+    ]
+    idle = (backend.route for backend in plan.backends if not any(backend.slots))
+    address = plan.settings.addresses[0]
+    return ServedNames(
+        address=_LOOPBACK.get(address, address),
+        ports=plan.ports,
+        token=token,
+        names=names,
+        without_tasks=[route_key(route.app, route.index) for route in idle],
+    )
+
+
+async def disprove_route(served: ServedNames, name: ServedName) -> Disproof | None:
+    """None if the name has the right certificate and backend at each open port."""
+    for pause in _PAUSES:
+        if not await _wrong_route(served, name):
+            return None
+        await asyncio.sleep(pause)
+    return await _wrong_route(served, name)
+
+
+async def probe_all(served: ServedNames) -> list[dict[str, object]]:
+    """Each name with the result of a request to one of its tasks."""
+    turns, idle = asyncio.Semaphore(_PARALLEL_PROBES), set(served.without_tasks)
+
+    async def probe(name: ServedName) -> dict[str, object]:
+        async with turns:
+            disproof = await disprove_route(served, name)
+            if not disproof and route_key(name.app, name.index) in idle:
+                disproof = Disproof(ProofFault.NO_TASK, f"{name.url} has no ready task")
+            fault, message = disproof or await _silent_tasks(served, name) or ("", "")
+        return {**msgspec.structs.asdict(name), "fault": fault, "message": message}
+
+    return await asyncio.gather(*map(probe, served.names))
+
+
+async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None:
+    for port in filter(None, served.ports):
+        try:
+            answer = await _request(served, port, name, ProbeDepth.ROUTE)
+        except OSError as error:
+            return Disproof(ProofFault.CONNECTION, f"{name.url} fails at port {port}: {_reason(error)}")
+        if port == served.ports.https and answer.certificate != name.certificate:
+            return Disproof(ProofFault.CERTIFICATE, f"{name.host} gets another certificate than the one chosen for it")
+        if not answer.route:
+            return Disproof(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {answer.status})")
+        if answer.route != route_key(name.app, name.index):
+            app, _, index = answer.route.rpartition(":")
+            return Disproof(ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})")
+    return None
+
+
+async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | None:
+    if not (port := served.ports.https or served.ports.http):
+        return Disproof(ProofFault.CONNECTION, "the ports of HTTP and HTTPS are closed")
+    try:
+        status = (await _request(served, port, name, ProbeDepth.TASK)).status
+    except OSError as error:
+        return Disproof(ProofFault.TASK, f"no task answers at {name.url}: {_reason(error)}")
+    return None if status == 204 else Disproof(ProofFault.TASK, f"no task answers at {name.url}: status {status}")
+
+
+async def _request(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _HeadOfAnswer:
+    """Raises OSError."""
+    tls, server_name = (_client_context(), name.host) if port == served.ports.https else (None, None)
+    lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
+    async with asyncio.timeout(_ANSWER_SECONDS):
+        reader, writer = await asyncio.open_connection(served.address, port, ssl=tls, server_hostname=server_name)
+        with contextlib.closing(writer):
+            certificate = writer.get_extra_info("ssl_object").getpeercert(binary_form=True) if tls else b""
+            writer.write("".join(f"{line}\r\n" for line in (*lines, "connection: close", "")).encode())
+            try:
+                head = (await reader.readuntil(b"\r\n\r\n")).decode(errors="replace")
+            except (asyncio.IncompleteReadError, asyncio.LimitOverrunError):
+                head = ""
+    if not (status := re.match(r"HTTP/1\.[01] (\d{3})", head)):
+        raise ConnectionError("no answer in HTTP")
+    route = re.search(rf"(?im)^{ROUTE_HEADER}: (\S+)", head)
+    return _HeadOfAnswer(int(status[1]), route[1] if route else "", hashlib.sha256(certificate).hexdigest())
+
+
+@functools.cache
+def _client_context() -> ssl.SSLContext:
+    """It verifies nothing, because the caller compares the certificate itself with the chosen one."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+def _reason(error: OSError) -> str:
+    return str(error) or "no answer in time"
