@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from mesosctl.inventory.server_certificates import chain_flaw
 from mesosctl.model import Cluster, Role
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import SettingsReader
@@ -34,21 +35,11 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         )
         reader.complain(("ingress", "acme"), message, severity=Severity.WARNING)
     for index, secret in enumerate(settings.certificates):
-        if reader.require_secrets and secret.value is not None and not _is_chain_with_key(secret.value):
-            reader.complain(
-                ("ingress", "certificates", str(index)),
-                f"{secret.reference} is not a certificate with its key",
-                expected="PEM: the certificate, its chain, and its key without a passphrase",
-            )
-
-
-def _is_chain_with_key(pem: str) -> bool:
-    from cryptography import x509
-    from cryptography.exceptions import UnsupportedAlgorithm
-    from cryptography.hazmat.primitives.serialization import load_pem_private_key
-
-    try:
-        key = load_pem_private_key(pem.encode(), None)
-        return x509.load_pem_x509_certificate(pem.encode()).public_key() == key.public_key()
-    except (ValueError, TypeError, UnsupportedAlgorithm):
-        return False
+        if reader.require_secrets and secret.value is not None and (flaw := chain_flaw(secret.value)):
+            path = ("ingress", "certificates", str(index))
+            reader.complain(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
+    for index, network in enumerate(settings.trusted_proxies):
+        if network.endswith("/0"):
+            message = f"{network} trusts every client to state its own address, which defeats all lists of networks"
+            path = ("ingress", "trusted_proxies", str(index))
+            reader.complain(path, message, severity=Severity.WARNING, expected="the addresses of your load balancers")
