@@ -73,7 +73,8 @@ class SecretRollbackView(_SecretView[SecretRollbackPlan, SecretStatus]):
 class SecretRemovalView(_SecretView[SecretRemovalPlan, SecretStatus]):
     def show_plan(self, plan: SecretRemovalPlan, *, dry_run: bool) -> None:
         if plan.secret.used_by:
-            say(f"No new tasks of {', '.join(plan.secret.used_by)} will start until the secret is set again.")
+            users = ", ".join(map(plan.secret.user, plan.secret.used_by))
+            say(f"No new tasks of {users} will start until the secret is set again.")
         if dry_run:
             say(f"{self._name} would be removed")
 
@@ -107,7 +108,7 @@ def secret_document(secret: SecretStatus) -> dict[str, object]:
 
 
 def _row(secret: SecretStatus) -> tuple[str, ...]:
-    users = (f"{id} (old value)" if id in secret.outdated else id for id in secret.used_by)
+    users = (f"{id} (old value)" if id in secret.outdated else secret.user(id) for id in secret.used_by)
     return secret.name, _minute(secret.changed_at), secret.changed_by or "-", ", ".join(users)
 
 

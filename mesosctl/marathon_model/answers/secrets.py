@@ -30,6 +30,12 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The apps and pods that run, and whose tasks all have the current value."""
     previous: PreviousValue | None = None
     """None for a secret's first value, and from releases before 0.4."""
+    jobs: dict[str, str] = {}
+    """The ids of the jobs in `used_by`, by their paths there."""
+
+    def user(self, id: str) -> str:
+        """One of `used_by`, for people."""
+        return f"job {self.jobs[id]}" if id in self.jobs else id
 
 
 class SecretList(msgspec.Struct, frozen=True):

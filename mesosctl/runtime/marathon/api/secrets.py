@@ -48,6 +48,8 @@ class _Uses:
 
     specs: list[RunSpec] = field(default_factory=list)
     launches: list[SecretLaunch] = field(default_factory=list)
+    jobs: set[str] = field(default_factory=set)
+    """The paths of those `specs` that stand for jobs."""
 
 
 class SecretRoutes:
@@ -137,9 +139,13 @@ class SecretRoutes:
     def _uses(self) -> defaultdict[str, _Uses]:
         """By the name of a secret. An instance may run an earlier version, to which a cancelled deployment returns."""
         marathon, uses = self._context.marathon, defaultdict[str, _Uses](_Uses)
-        for spec in (*marathon.specs.values(), *marathon.secrets.more_users()):
+        for spec in marathon.specs.values():
             for _, name in secret_sources(spec):
                 uses[name].specs.append(spec)
+        for spec in marathon.secrets.more_users():
+            for _, name in secret_sources(spec):
+                uses[name].specs.append(spec)
+                uses[name].jobs.add(spec.id)
         for instance in marathon.instances():
             if (task := instance.task) and instance.goal is Goal.RUNNING:
                 for _, name in secret_sources(instance.app):
@@ -167,6 +173,7 @@ class SecretRoutes:
             problem=store.problem(name),
             up_to_date=tuple(sorted(users.up_to_date)),
             previous=previous,
+            jobs={path: path[1:].replace("/", ".") for path in sorted(uses.jobs)},
         )
 
 
