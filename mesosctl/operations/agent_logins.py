@@ -12,6 +12,7 @@ from mesosctl.model.vault import agent_principal
 from mesosctl.operations.context import Context
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, shared_login
 from mesosctl.tasks.refusal import Refusal, some
 
@@ -30,11 +31,17 @@ def step(cluster: Cluster) -> Step:
 def masters_to_tell(context: Context) -> list[Host]:
     """The masters outside `--limit` that would refuse an agent which this run gives its first credential."""
     cluster, facts, selected = context.cluster, context.facts, {host.name for host in context.limit.hosts}
-    agents = [facts[host.name] for host in cluster.with_role(Role.AGENT) if host.name in selected & facts.keys()]
-    if not logins.agents_have_own(cluster) or all(agent.mesos.logins.uses_own for agent in agents):
+    agents = [host for host in cluster.with_role(Role.AGENT) if host.name in selected and host.name in facts]
+    if not logins.agents_have_own(cluster) or all(_has_credential(cluster, host, facts[host.name]) for host in agents):
         return []
     outside = [host for host in cluster.with_role(Role.MASTER) if host.name in facts.keys() - selected]
     return [host for host in outside if shared_login.knows_logins(facts[host.name])]
+
+
+def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """A copy of another host has that one's credential, and is configured with that one's name."""
+    hostname = facts.mesos.agent.flags.get("hostname") if facts.mesos.agent else None
+    return facts.mesos.logins.uses_own and hostname in (None, agent_hostname(cluster, host))
 
 
 def dropped_agents(context: Context) -> list[str]:

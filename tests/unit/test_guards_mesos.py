@@ -258,6 +258,14 @@ def test_changes_that_end_tasks(runtime: str, agent: dict[str, Any], refused: li
         assert ids(made, {"a1": in_place(old, "a1", runtime=runtime)}) == [], "an empty agent loses nothing"
 
 
+def test_a_copy_of_an_agent_is_recognized_and_the_tasks_of_the_original_are_not_listed() -> None:
+    made = cluster(AGENT, replace(AGENT, name="a2", address="10.9.9.9"))
+    [refusal] = safety_checks.refusals(made, {"a2": in_place(made, "a1", tasks=TASKS)})
+    assert (refusal.id, refusal.where) == ("agent-identity", "a2")
+    assert "the state of the agent on a1" in refusal.what
+    assert "drain" not in refusal.fix
+
+
 def test_a_host_that_loses_the_role() -> None:
     old = cluster(AGENT, host("m1", Role.MASTER))
     made = cluster(host("a1", Role.MARATHON), host("m1", Role.MASTER))

@@ -12,7 +12,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Role
+from mesosctl.facts.mesos import Configured
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
 from mesosctl.tasks.mesos.configuration import agent_flags
 
@@ -41,6 +43,10 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
         wanted = agent_flags(cluster, host, its)
         if not before or not before.started or before.flags.get("work_dir") != wanted["work_dir"]:
             continue
+        if original := copied_from(cluster, host, before):
+            what = f"it has the state of the agent on {original}, as a copy of that host would"
+            groups.setdefault((what, _as_its_own(wanted["work_dir"])), []).append(host.name)
+            continue
         if before.rejected:
             continue  # these flags are not its identity, and only a change lets it start again
         found = compare(before.flags, wanted)
@@ -62,6 +68,23 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
     for (what, fix), names in groups.items():
         shown = ", ".join(names[:5]) + (f" … ({len(names)} agents)" if len(names) > 5 else "")
         yield shown, what, fix
+
+
+def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
+    """The other agent of the inventory that this one is configured as; "" if it is itself."""
+    hostname = agent.flags.get("hostname")
+    if hostname == agent_hostname(cluster, host):
+        return ""
+    others = cluster.with_role(Role.AGENT)
+    return next((other.name for other in others if agent_hostname(cluster, other) == hostname), "")
+
+
+def _as_its_own(work_dir: str) -> str:
+    return (
+        "if the addresses in the inventory are mixed up, correct them. If it is a copy, run these, each with --limit "
+        f"HOST: stop-cluster, `mesosctl exec -- rm -r {work_dir}/meta`, bootstrap, start-cluster. The tasks and "
+        "volumes of the original are not affected"
+    )
 
 
 def _as_new(work_dir: str) -> str:

@@ -56,6 +56,8 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     for host in cluster.hosts:
         its = facts.get(host.name)
         if its and its.mesos.agent and its.mesos.agent.started:
+            if host.has(Role.AGENT) and agent_identity.copied_from(cluster, host, its.mesos.agent):
+                continue  # the tasks in its checkpoints are the original's
             for change in _changes(cluster, host, its) if host.has(Role.AGENT) else (REMOVED,):
                 groups.setdefault(change, []).append(host.name)
     yield from _frameworks(cluster, facts)
