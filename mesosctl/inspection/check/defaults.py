@@ -22,12 +22,14 @@ def findings(cluster: Cluster) -> Iterator[CheckResult]:
         return
     # The master refuses a new principal of a running Marathon, except while the cluster is being secured.
     first = "" if cluster.secure else "run mesosctl secure, then "
+    more = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
     yield CheckResult(
         check="defaults",
         host="",
         severity=CheckSeverity.WARNING,
         message=f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. docs/defaults.md says what that changes",
+        fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. docs/defaults.md says what that "
+        f"changes{more}",
     )
 
 

@@ -15,6 +15,7 @@ from mesosctl.text import host_list
 
 _WIDTH = 60
 """Characters of a list of names."""
+_OWNERS = "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
 
 
 class Gap(NamedTuple):
@@ -73,10 +74,10 @@ def _options(cluster: Cluster) -> Iterator[Gap]:
         elif not hardening.protect_zookeeper_root:
             yield Gap(is_open, _opt_in("protect_zookeeper_root"))
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
-        yield Gap("apps run as root unless they set `user`", _opt_in("task_user", "mesos-task"))
+        yield Gap("apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}")
     if not hardening.group_users and cluster.distribution == "bundled":
         shared = "the commands of all groups share an account, and can read each other's secrets"
-        yield Gap(shared, _opt_in_with_task_user(hardening, "group_users"))
+        yield Gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
     if cluster.distribution == "bundled":
         yield from _separation_of_tasks(hardening)
     if cluster.with_role(Role.MONITORING) and not hardening.protect_monitoring:
