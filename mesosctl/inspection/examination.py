@@ -11,7 +11,8 @@ from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_age
 from mesosctl.inspection.check import findings, proxy
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
-from mesosctl.model import Role
+from mesosctl.model import Cluster, Role
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import authority, identity
 
@@ -46,7 +47,18 @@ def examine(run: Run, *, probe: bool) -> Examination:
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
     causes += work_causes.of_set_aside(status)
+    causes += work_causes.of_docker(cluster, run.facts, status)
+    if not status.disasters:
+        causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
+    if not causes:  # otherwise these may be mere symptoms
+        causes += work_causes.of_stuck_apps(cluster, status)
     return Examination(status, tuple(causes), tuple(probes))
+
+
+def _hostnames(cluster: Cluster, causes: Sequence[Cause]) -> set[str]:
+    """The hosts of these causes, also by the names under which their agents register."""
+    names = {name for cause in causes for name in cause.hosts}
+    return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
 def _cause(refusal: Refusal) -> Cause:

@@ -5,21 +5,32 @@ An app that is itself at fault is only listed, and the cluster counts as healthy
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 
 from mesosctl.app_diagnosis import AppDiagnosis
+from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.doctor import Cause
 from mesosctl.inspection.status import ClusterStatus
+from mesosctl.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.marathon_model.answers.serving import UrlReason
 from mesosctl.model import Cluster, Role
 from mesosctl.model.expiry import AUTHORITY
 from mesosctl.tasks import set_aside
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress import acme
-from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.refusal import SHOWN
 
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
 """Causes of waiting that one more agent may remove."""
+_OWN_FAULTS = (
+    *("constraint", "resources", "ports", "role", "gpus-reserved", "secret", "set-aside"),
+    *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
+    *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),
+)
+"""Why an app may wait, or not be served, because of what it asks for. Any other cause is the cluster's fault."""
 
 
 def drained(status: ClusterStatus) -> tuple[str, ...]:
@@ -37,11 +48,84 @@ def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
         if host in drained(status):
             yield Cause("drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}")
         elif host not in agents:
-            fix = "add the host to the inventory again; or destroy the app and run it again, with an empty volume"
+            first = next(app for app in bound if host in app.hosts)
+            fix = f"if the host still has its data, add it to the inventory again; {_give_up(first)}"
             yield Cause("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
     if homeless and (hosts := drained(status)):
         fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
         yield Cause("drained", "apps wait while an agent is drained", hosts, _evidence(homeless), fix)
+
+
+def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Cause]:
+    """Agents that accept containers without an engine to run them. The probe does not notice that.
+
+    An engine that mesosctl does not manage may be stopped on purpose, so it counts only once a launch has failed there.
+    """
+    failing = {host for app in status.troubled if app.cause == "launch" for host in app.hosts}
+    hosts = []
+    for host in cluster.with_role(Role.AGENT):
+        if host.name not in facts or "docker" not in cluster.agent(host).containerizers:
+            continue
+        engine = facts[host.name].docker_engine
+        is_needed = cluster.docker.source != "none" or agent_hostname(cluster, host) in failing
+        if engine.path and is_needed and not engine.running:
+            hosts.append(host.name)
+    if hosts:
+        fix = f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
+        yield Cause("docker-stopped", "Docker is not running", tuple(hosts), "no app with an image starts there", fix)
+
+
+def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Cause]:
+    """Agents whose tasks Marathon still counts, although the master cannot reach them."""
+    states = (host.standings.get(Role.MASTER) for host in status.hosts)
+    names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
+    if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
+        evidence = "it is not connected to the master, so its tasks can be neither seen nor stopped"
+        yield Cause("cut-off", "tasks on an agent that is cut off", hosts, evidence, _reconnect(hosts[0]))
+
+
+def of_stuck_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
+    """Correct apps that cannot run, in a cluster where nothing else seems wrong."""
+    by_cause: dict[str, list[AppDiagnosis]] = {}
+    for app in status.troubled:
+        lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
+        if lacks_secrets or (app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS):
+            by_cause.setdefault(app.cause, []).append(app)
+    for cause, apps in by_cause.items():
+        hosts, evidence = tuple(sorted({host for app in apps for host in app.hosts})), _evidence(apps)
+        match cause:
+            case "volume":
+                fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {_give_up(apps[0])}"
+                yield Cause("missing-volume", "an agent does not offer a volume", hosts, evidence, fix)
+            case "unreachable":
+                fix = _reconnect(hosts[0] if hosts else "HOST")
+                yield Cause("cut-off", "tasks on an agent that is cut off", hosts, evidence, fix)
+            case "secret":
+                fix = "set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
+                yield Cause("secrets-off", "apps need secrets, which are turned off", hosts, evidence, fix)
+            case "held":
+                fix = "wait for that command; if it was interrupted, run it again"
+                yield Cause("held", "an instance is held stopped", hosts, evidence, fix)
+            case "no-offers":
+                fix = "add an agent, or scale other apps down"
+                yield Cause("full", "all agents are full", hosts, evidence, fix)
+            case _:
+                fix = f"mesosctl app show {apps[0].id}"
+                yield Cause("apps-stuck", "correct apps cannot work", hosts, evidence, fix)
+
+
+def _give_up(app: AppDiagnosis) -> str:
+    if app.kind == "pod" or not app.hosts:
+        return f"or destroy {app.id} and run it again, with empty volumes"
+    request = f"/v2/apps{app.id}/tasks?wipe=true&host={app.hosts[0]}"
+    return f"or give the volume up, and start on an empty one: mesosctl api -X DELETE '{request}'"
+
+
+def _reconnect(host: str) -> str:
+    return (
+        "put the host into the inventory if it is missing, and run mesosctl bootstrap; if it is permanently lost, "
+        f"then: mesosctl remove {host} --force"
+    )
 
 
 def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Cause]:
@@ -93,4 +177,4 @@ def of_set_aside(status: ClusterStatus) -> Iterator[Cause]:
 
 def _evidence(apps: Sequence[AppDiagnosis]) -> str:
     more = [f"and {len(apps) - SHOWN} more"] if len(apps) > SHOWN else []
-    return "\n".join([*(f"{app.id} is waiting: {app.message}" for app in apps[:SHOWN]), *more])
+    return "\n".join([*(f"{app.id} is {app.status}: {app.message}" for app in apps[:SHOWN]), *more])

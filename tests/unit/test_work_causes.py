@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import base64
+import gzip
+import json
 import subprocess
 import sys
 from dataclasses import replace
@@ -26,7 +28,7 @@ from mesosctl.model.expiry import Expiry
 from mesosctl.security import certificates
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.marathon import component as marathon
-from mesosctl.tasks.mesos import interpreter
+from mesosctl.tasks.mesos import interpreter, master
 from mesosctl.tasks.mesos.master import Masters
 from mesosctl.tasks.monitoring import services as monitoring
 from mesosctl.tasks.status import HostStatus
@@ -85,10 +87,49 @@ def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes)
     assert [(cause.id, cause.hosts) for cause in named] == causes
 
 
+@pytest.mark.parametrize(
+    ("app", "cause"),
+    [
+        (waits("volume", "a1"), "missing-volume"),
+        (waits("unreachable", "old"), "cut-off"),
+        (waits("secret"), "secrets-off"),
+        (waits("held"), "held"),
+        (waits("no-offers"), "full"),
+        (waits("a cause of a later release"), "apps-stuck"),
+        (replace(waits("refused"), status="unserved"), "apps-stuck"),
+        (replace(waits("bad-label"), status="unserved"), None),
+        (waits("constraint"), None),
+        (CRASHES, None),
+    ],
+)
+def test_an_app_that_cannot_work_is_a_cause_unless_the_fault_is_its_own(app, cause):
+    assert [named.id for named in work_causes.of_stuck_apps(CLUSTER, status_with(app))] == ([cause] if cause else [])
+
+
+def test_tasks_on_a_disconnected_agent_are_a_cause():
+    agents = [
+        {"hostname": "gone", "active": False, "used_resources": {"cpus": 1}},
+        {"hostname": "empty", "active": False, "used_resources": {"cpus": 0}},
+        {"hostname": "drained", "active": False, "deactivated": True, "used_resources": {"cpus": 1}},
+    ]
+    word = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
+    state = master.read(answer("standing leader", f"slaves {word}"))
+    status = ClusterStatus(hosts=(HostStatus(host="m1", standings={Role.MASTER: state}),))
+    assert [(cause.id, cause.hosts) for cause in work_causes.of_cut_off_agents(status, ())] == [("cut-off", ("gone",))]
+    assert not list(work_causes.of_cut_off_agents(status, ["gone"]))
+
+
 def test_probes_that_fail_alike_are_one_cause():
     verdicts = (ProbeVerdict.PASSED, ProbeVerdict.PORT, ProbeVerdict.NOT_PROBED, ProbeVerdict.PORT)
     (cause,) = work_causes.of_probes(AgentProbe(f"a{number}", verdict) for number, verdict in enumerate(verdicts))
     assert (cause.id, cause.hosts) == ("port-blocked", ("a1", "a3"))
+
+
+def test_an_agent_with_a_volume_that_is_set_aside_is_not_green():
+    items = {"set_aside": [{"kind": "volume", "id": "db#data#1", "reason": "why"}]}
+    word = base64.b64encode(gzip.compress(json.dumps(items).encode())).decode()
+    host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", f"agent_set_aside {word}"), AGENT)
+    assert not ClusterStatus(hosts=(host,)).green
 
 
 def test_marathon_is_counted_by_the_names_of_1_7_too():

@@ -39,6 +39,8 @@ class MasterState:
     """Names of agents that have no tasks and get none, because `mesosctl drain` was used on them."""
     draining: tuple[str, ...] = ()
     """Names of agents that get no new tasks, and may still have some."""
+    cut_off: tuple[str, ...] = ()
+    """Names of agents that have tasks, and have lost their connection."""
     disconnected: int = 0
     """Frameworks that are not connected, although their tasks may run."""
     subscribed: tuple[str, ...] | None = None
@@ -126,10 +128,17 @@ def read(answer: PrintedValues) -> MasterState:
         tasks=int(tasks),
         drained=tuple(name for name in sorted(drains) if drains[name].get("state") == "DRAINED"),
         draining=tuple(name for name in sorted(drains) if drains[name].get("state") != "DRAINED"),
+        cut_off=tuple(sorted(str(agent.get("hostname")) for agent in agents if _is_cut_off(agent))),
         disconnected=int(metrics.get("master/frameworks_disconnected", 0)),
         subscribed=_subscribed(metrics),
         set_aside=tuple(set_aside.problems(set_aside.read(answer.first("master_set_aside")), _repair)),
     )
+
+
+def _is_cut_off(agent: Mapping[str, Any]) -> bool:
+    """A drained agent is reported as inactive too."""
+    is_connected = agent.get("active", True) or agent.get("deactivated", False)
+    return not is_connected and any((agent.get("used_resources") or {}).values())
 
 
 def _repair(item: SetAside) -> str:
