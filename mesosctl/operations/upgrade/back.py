@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from mesosctl.errors import RefusedError
+from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
@@ -47,7 +48,8 @@ class Rollback(Operation[RollbackPlan, Outcome]):
                 return RollbackPlan(pending=False, report=asked, former=former)
             raise RefusedError(
                 "there is no upgrade to roll back",
-                fix="if it was finalized, go back with `bootstrap` of the previous mesosctl",
+                fix=f"if it was finalized: mesosctl exec -- rm {upgrade.FORMAT}, then `bootstrap` of the "
+                "previous mesosctl",
             )
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
@@ -68,6 +70,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
                 keeps_names = NAMES not in lost and bool(cluster.with_role(Role.NAMES))
                 casualties = new_fields.casualties(apps, former.lacks, keeps_names=keeps_names)
                 losses += map(str, casualties)
+                losses += _unfinished_transfers(context) if "moves" in former.lacks else []
                 named = {id for group in casualties for id in group.ids}
             else:
                 losses.append("cannot check whether apps and jobs use what the previous version lacks")
@@ -79,6 +82,23 @@ class Rollback(Operation[RollbackPlan, Outcome]):
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
         mode = Mode(write=True, diff=context.diff)
         return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, guarded=False, final=True))
+
+
+def _unfinished_transfers(context: Context) -> list[str]:
+    try:
+        with context.apis() as apis:
+            apps = sorted(
+                {resident.app for resident in Residents(apis.marathon).list() if resident.held_for or resident.move}
+            )
+    except ResidentsUnsupported:
+        return []  # an interrupted rollback has reached Marathon already
+    except MesosctlError as error:
+        return [f"cannot check whether volumes are being moved or filled: {error.what}"]
+    loss = (
+        "cannot hold or move volumes: it will start a held instance, and release the second copy of a moving volume; "
+        "finish the interrupted command first"
+    )
+    return [str(new_fields.Casualties(apps, loss))] if apps else []
 
 
 def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
@@ -100,6 +120,8 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
             "the previous version has no monitoring.alerts: its receivers may get no more alerts; remove that key "
             "from the inventory"
         )
+    elif "serving" in lacks and cluster.with_role(Role.MONITORING) and cluster.with_role(Role.INGRESS):
+        yield "the previous version lacks the metrics for the alerts AppNotServed and CertificateOrderFailed"
     if "task_limits" in lacks and cluster.tasks != TaskLimits():
         yield (
             "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "

@@ -103,7 +103,7 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         hosts, asked = canary.statuses(context)
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=asked)
-        steps = [*agent_logins.ending_shared(context), *upgrade.finalize_steps()]
+        steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
         plan = planned(context, steps, f"Finalize the upgrade of {context.cluster.name}?", guarded=False)
         return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
 

@@ -20,7 +20,8 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
-from mesosctl.resources.types import File, FileReverted, Packages, Resource, Service
+from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
 from mesosctl.tasks import Stage, components, former_version
 from mesosctl.tasks.mesos.package import CURRENT, links
 from mesosctl.tasks.mesos.python import runs_mesos
@@ -35,6 +36,8 @@ KEEP = Stage("keep", "Files of the current version, kept for a rollback", ())
 BACK = Stage("restore", "Files of the previous version", ())
 PROGRAMS = Stage("programs", "Programs of the previous version", ())
 DISCARD = Stage("finish", "Copies of the previous version's files", ())
+LOCK_OUT = Stage("lock-out", "Protection against earlier releases of mesosctl", ())
+FORMAT = f"{STATE_DIR}/format"
 
 SERVICES = tuple(tasks.stage(name) for name in ("zookeeper", "masters", "names", "agents", "marathons", "ingress"))
 """Of what is upgraded, in the order of the restarts."""
@@ -50,6 +53,8 @@ FEATURES = {
     "alerts": "runtime/marathon/api/alert_metrics.py",
     "users": "logins.py",
     "limits": "limits.py",
+    "serving": "runtime/marathon/core/serving.py",
+    "moves": "marathon_model/answers/residents.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
 
@@ -130,6 +135,12 @@ def finalize_steps() -> list[Step]:
         return [former_version.discard(), *([outdated()] if runs_mesos(host) else [])]
 
     return [Step(DISCARD, discard)]
+
+
+def lock_out_step() -> Step:
+    """Releases up to 0.3 would silently downgrade the hosts. They refuse any host that has this file."""
+    mark = Command(name="mark against earlier releases", check=f"[ -e {FORMAT} ]", apply=f"echo 2 >{FORMAT}")
+    return Step(LOCK_OUT, lambda cluster, host, facts: [mark])
 
 
 def _patiently(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
