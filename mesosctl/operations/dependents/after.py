@@ -121,7 +121,7 @@ def await_working(context: Context, expected: Mapping[str, AppCondition], *, wit
             raise _failure(context, {id: shortfall for id, shortfall in pending.items() if shortfall.is_certain})
         if waited >= QUIET_SECONDS and not is_told:
             is_told = True
-            context.events.say(
+            context.events.warn(
                 "\n".join([f"Waiting up to {SETTLE_SECONDS:g} s for these to work again:", *_lines(pending)])
             )
         time.sleep(POLL_SECONDS)
