@@ -10,6 +10,10 @@ from typing import Any
 from mesosctl.tasks.common import endpoint
 from mesosctl.templates.filters import sh
 
+TLS_CLIENT = "SSL_CERT_FILE=/dev/null openssl s_client -quiet -connect"
+"""Followed by an endpoint. It verifies no certificate, yet would spend most of its time on loading the system's
+authorities."""
+
 
 def get(address: str, port: str, path: str, *, tls: bool = False, credential: str = "", body: str = "") -> str:
     """A sh command that prints the answer to a GET, including its head. It uses bash, because not every host has an
@@ -24,7 +28,7 @@ def get(address: str, port: str, path: str, *, tls: bool = False, credential: st
         head += rf"Content-Type: application/json\r\nContent-Length: {len(body.encode())}\r\n"
         request = rf"printf 'POST {path} HTTP/1.0\r\n{head}\r\n%s'{value} {sh(body)}"
     if tls:
-        ask = f"{request} | openssl s_client -quiet -connect {sh(endpoint(address, port))}"
+        ask = f"{request} | {TLS_CLIENT} {sh(endpoint(address, port))}"
     else:
         ask = f"exec 3<>/dev/tcp/{address}/{port} && {request} >&3 && cat <&3"
     if credential:
