@@ -7,15 +7,18 @@ from unittest.mock import Mock
 
 import pytest
 
+from mesosctl.clients.residents import Residents
 from mesosctl.engine.limit import parse
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import load_inventory
+from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import secure
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import after
 from mesosctl.operations.runner import perform
+from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.security import vault
 from tests.unit.fake_workload import APPS, FakeWorkload
 from tests.unit.test_cli_outcome import cli  # noqa: F401
@@ -141,6 +144,24 @@ def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
         host.facts = dataclasses.replace(host.facts, running=frozenset())
     operation = Change(lambda: workload.stop("/db"), lost=["a1"] if agent == "lost" else [])
     assert run(operation, ["agent-work-dir"] if agent == "accepted" else []) == []
+
+
+def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):  # noqa: F811
+    lacks = ["limits", "ingress_policy", "moves"]
+    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
+    monkeypatch.setattr(upgrade, "former", lambda run: former)
+    held = Resident(id="db.1", app="/db", incarnation=1, stopped=True, held_for="a restore")
+    monkeypatch.setattr(Residents, "list", lambda residents: [held])
+    workload.edit("{domains:", "{private_ports: true, strict_paths: true, domains:")
+    workload.apps["/web"]["labels"]["HAPROXY_0_BACKEND_PROTOCOL"] = "grpc"
+    workload.apps["/plain"]["user"] = "999:999"
+    workload.apps["/api"]["versionInfo"]["neverRoot"] = True
+    lines = cli("rollback -n", 2).err.splitlines()
+    assert [line.partition(":")[0] for line in lines] == [
+        "the previous version lacks ingress.private_ports",
+        "the previous version lacks ingress.strict_paths",
+        *("/web", "/plain", "/api", "/db"),
+    ]
 
 
 def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):  # noqa: F811

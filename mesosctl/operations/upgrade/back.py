@@ -17,6 +17,7 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.operations.users import STEP as USERS_STEP
 from mesosctl.resources.program import Mode
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
+from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.monitoring.settings import Monitoring
 from mesosctl.tasks.names.component import COMPONENT as NAMES
@@ -115,6 +116,8 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
             f"the previous version has no ingress: {host_list(ingresses, 60)} will stop working as one; remove that "
             "role from the inventory"
         )
+    elif "ingress_policy" in lacks and cluster.with_role(Role.INGRESS):
+        yield from _lost_policy(cluster.settings(Ingress))
     if "alerts" in lacks and cluster.settings(Monitoring).alerts.has_receivers:
         yield (
             "the previous version has no monitoring.alerts: its receivers may get no more alerts; remove that key "
@@ -129,6 +132,18 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
         )
     if "limits" in lacks:
         yield from _lost_protections(cluster)
+
+
+def _lost_policy(ingress: Ingress) -> Iterator[str]:
+    if ingress.private_ports:
+        yield "the previous version lacks ingress.private_ports: the service ports that it closes will be public again"
+    in_use = {
+        "ingress.trusted_proxies": ingress.trusted_proxies,
+        "ingress.strict_headers": ingress.strict_headers,
+        "ingress.strict_paths": ingress.strict_paths,
+        "ingress.cookie_per_app": ingress.cookie_per_app,
+    }
+    yield from _without_effect(in_use)
 
 
 def _lost_accounts(cluster: Cluster) -> Iterator[str]:
@@ -154,5 +169,9 @@ def _lost_protections(cluster: Cluster) -> Iterator[str]:
         "marathon.limits": cluster.marathon.limits,
         "mesos.master.limits": cluster.mesos.master.limits,
     }
+    yield from _without_effect(in_use)
+
+
+def _without_effect(in_use: Mapping[str, object]) -> Iterator[str]:
     if keys := [key for key, value in in_use.items() if value]:
         yield f"the previous version lacks {', '.join(keys)}: they will have no effect until the next upgrade"

@@ -26,6 +26,7 @@ _FEATURES = {
     "secrets": _Feature("fields", "has no secrets: new tasks will start without them, and changes will be refused"),
     "job": _Feature("jobs", "cannot run jobs and will kill their active runs; their definitions will be kept"),
     "long id": _Feature("limits", "cuts a long id to get its DNS name, so the name with a hash will stop resolving"),
+    "route": _Feature("ingress_policy", "ignores the labels HAPROXY_n_TIMEOUT and HAPROXY_n_BACKEND_PROTOCOL"),
     "numeric user": _Feature("limits", "cannot start a container whose `user` is a number"),
     "never root": _Feature("limits", "will run new tasks as the image's user, even if that is root"),
 }
@@ -72,6 +73,8 @@ def _features(spec: Json) -> Iterator[str]:
     container = spec.get("container", {})
     if container.get("type") == "MESOS" and "docker" in container:
         yield "image"
+    if any(re.fullmatch(r"HAPROXY_\d+_(TIMEOUT|BACKEND_PROTOCOL)", label) for label in spec.get("labels", ())):
+        yield "route"
     if re.fullmatch(r"\d+|.*:.*", spec.get("user") or ""):
         yield "numeric user"
     if spec.get("versionInfo", {}).get("neverRoot"):

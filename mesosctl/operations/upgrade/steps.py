@@ -54,6 +54,7 @@ FEATURES = {
     "users": "logins.py",
     "limits": "limits.py",
     "serving": "runtime/marathon/core/serving.py",
+    "ingress_policy": "runtime/ingress/proofs.py",
     "moves": "marathon_model/answers/residents.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
