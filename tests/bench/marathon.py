@@ -24,8 +24,8 @@ from tests.integration.marathon import Marathon, site
 from tests.integration.zookeeper import ZooKeeper
 
 GROUP = "/bench"
-SESSION_SECONDS = 5.0
-"""With ZooKeeper: one that was killed counts as the leader for that long."""
+SESSION_SECONDS = 10.0
+"""The default."""
 
 
 def app(id: str, instances: int = 1) -> dict[str, Any]:

@@ -155,7 +155,7 @@ def test_a_killed_leader_is_followed_without_loss(cluster: Cluster, tmp_path: Pa
     cluster.ended(first)
     go_on.touch()  # the task ends while nobody leads
     assert cluster.leader() == second
-    cluster.wait(lambda: "The ZooKeeper session" in cluster.log(first))  # what its host reports after releasing it
+    cluster.wait(lambda: "of the exited process" in cluster.log(first))  # its session is released
     cluster.wait(lambda: cluster.slaves(second))
     (back,) = cluster.slaves(second)
     assert (back["id"], back["pid"]) == (agent["id"], agent["pid"])

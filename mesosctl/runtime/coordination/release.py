@@ -10,10 +10,12 @@ however the candidate was started. If the shell is killed too, the session expir
 from __future__ import annotations
 
 import logging
+import os
 import signal
 import subprocess
 import sys
 from contextlib import suppress
+from typing import NoReturn
 
 import msgspec
 
@@ -87,12 +89,22 @@ def _release(orphan: _Orphan) -> str:
     return f"The ZooKeeper session {orphan.key.id:#x} of the exited process {outcome}"
 
 
+def _end(message: str, status: int) -> NoReturn:
+    """Exit without waiting for kazoo's threads."""
+    with suppress(OSError):  # the reader of the candidate's output may be gone
+        os.write(sys.stderr.fileno(), f"{message}\n".encode())
+    os._exit(status)
+
+
 def main() -> None:
+    failure = "Cannot close the ZooKeeper session of the exited process, so it must expire"
+    signal.signal(signal.SIGALRM, lambda *_: _end(f"{failure}: no answer in {PATIENCE_SECONDS} s", 1))
     signal.alarm(PATIENCE_SECONDS)
     logging.disable()  # attempts to connect would only repeat what the candidate has logged
-    outcome = _release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan))
-    with suppress(OSError):  # the reader of the candidate's output may be gone
-        sys.stderr.write(f"{outcome}\n")
+    try:
+        _end(_release(msgspec.json.decode(sys.stdin.buffer.read(), type=_Orphan)), 0)
+    except ValueError as error:  # the files for TLS have changed
+        _end(f"{failure}: {error}", 1)
 
 
 if __name__ == "__main__":
