@@ -22,6 +22,7 @@ class Machines:
     """What a Cluster asks of its hosts."""
 
     all: dict[str, Machine]
+    name: str = "machines"
 
     def host(self, name: str) -> Machine:
         return self.all[name]
