@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.errors import ExitCode
 from tests.cluster import proxy_site
 from tests.cluster.labs import initialized
 from tests.cluster.rhel import mirror_zookeeper, rhel_lab, serve, use_repository
@@ -43,3 +44,8 @@ def test_from_init_to_a_healthy_app(state_home: None, tmp_path: Path) -> None:
         app.write_text(cluster.mesosctl("example", "web").stdout)
         cluster.mesosctl("app", "run", str(app))
         cluster.mesosctl("plan")
+
+        cluster.assign(h1="zookeeper master marathon agent monitoring")
+        said = cluster.report("check", expect=ExitCode.FAILED)["findings"]  # no repository has Prometheus
+        exposed = "the service cockpit in firewalld's zone public admits everybody to port 9090 (Prometheus)"
+        assert [finding["check"] for finding in said if finding["message"].startswith(exposed)] == ["firewall"]

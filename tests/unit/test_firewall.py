@@ -206,6 +206,29 @@ def test_check_lists_all_blocked_ports_unless_bootstrap_will_open_them(mode: Fir
         assert "firewall: managed" in results["firewall"].fix
 
 
+COCKPIT = ("firewalld   services: cockpit ssh", "firewalld_service cockpit 9090", "firewalld_service ssh 22")
+
+
+@pytest.mark.parametrize(
+    ("lines", "culprit"),
+    [
+        ((*FIREWALLD, *COCKPIT), "the service cockpit in firewalld's zone public"),
+        ((*FIREWALLD, "firewalld   ports: 9000-9099/tcp"), "9000-9099/tcp in firewalld's zone public"),
+        ((*UFW, "ufw_rule allow tcp 9090 0.0.0.0/0 any 0.0.0.0/0 in"), "a rule of ufw for 9090"),
+        ((*FIREWALLD, "firewalld dmz", *COCKPIT), None),
+        ((*FIREWALLD, "firewalld   ports: 9090/udp 5050/tcp"), None),
+        ((*UFW, "ufw_rule allow tcp 9090 0.0.0.0/0 any 10.0.0.9 in"), None),
+        ((*UFW, "ufw_rule deny tcp 9090 0.0.0.0/0 any 0.0.0.0/0 in"), None),
+    ],
+)
+def test_check_warns_of_an_internal_port_that_is_open_to_everybody(lines: tuple[str, ...], culprit: str | None) -> None:
+    cluster = cluster_of(INVENTORY.replace("marathon], zookeeper_id: 1", "marathon, monitoring], zookeeper_id: 1"))
+    results = [result for result in findings(cluster, {"m1": facts_of(*lines)}, {}) if result.check == "firewall"]
+    warnings = [result.message for result in results if result.severity is not CheckSeverity.OK]
+    message = f"{culprit} admits everybody to port 9090 (Prometheus), which is for the cluster only"
+    assert warnings == ([message] if culprit else [])
+
+
 @pytest.mark.parametrize("is_let_in", [False, True])
 def test_a_new_host_needs_the_firewalls_outside_the_limit(is_let_in: bool) -> None:
     cluster, new = cluster_of(), "10.0.0.3"

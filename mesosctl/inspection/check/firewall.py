@@ -4,12 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import CheckResult, CheckSeverity, HostView
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
+from mesosctl.tasks.firewall.exposure import Exposure, exposures
 
 
 def findings(view: HostView) -> Iterator[CheckResult]:
+    exposed = [_exposed(view, exposure) for exposure in exposures(view.cluster, view.host, view.facts)]
+    for result in _admits_the_cluster(view):
+        if not exposed or result.severity is not CheckSeverity.OK:
+            yield result
+    yield from exposed
+
+
+def _exposed(view: HostView, exposure: Exposure) -> CheckResult:
+    port, gap = exposure
+    return view.warning(
+        "firewall",
+        f"{gap.description} admits everybody to port {port.span} ({port.what}), which is for the cluster only",
+        f"unless you want that, {gap.remedy}, or change {'.'.join(map(str, port.path))}",
+    )
+
+
+def _admits_the_cluster(view: HostView) -> Iterator[CheckResult]:
     cluster, host, facts = view.cluster, view.host, view.facts
     active = facts.firewall.active
     if not active:

@@ -197,6 +197,12 @@ def _sources(view: HostView) -> Iterator[CheckResult]:
     if view.facts.offline and (failed or not sources):
         yield view.ok("package-source", "no source can be reached; the host is installed with bundles")
         return
+    for package in view.facts.unoffered_packages:
+        yield view.error(
+            "package-source",
+            f"no enabled repository has the package {package}",
+            "enable EPEL on this host; on Rocky Linux and AlmaLinux: dnf install epel-release",
+        )
     for address, reason in failed.items():
         yield view.error(
             "package-source",
@@ -208,7 +214,7 @@ def _sources(view: HostView) -> Iterator[CheckResult]:
         yield view.warning(
             "package-source", "the host has no package sources", "add the distribution's package sources, or a mirror"
         )
-    elif not failed:
+    elif not failed and not view.facts.unoffered_packages:
         servers = sorted({address.split("/")[2] for address in sources})
         yield view.ok("package-source", f"{', '.join(servers)} reached {way}")
 

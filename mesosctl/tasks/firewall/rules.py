@@ -66,7 +66,7 @@ def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     firewall, rules = facts.firewall, list[FirewallRule]()
     if not is_managed(cluster) or not firewall.active:
         return []
-    own_zones = _own_zones(host, facts)
+    own_zones = zones_of_host(host, facts)
     for port in ports.incoming(cluster, host):
         callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other, firewall)]
         public = is_public(cluster, host, port)
@@ -108,7 +108,7 @@ def obsolete(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
     return [rule for rule in active if rule not in current]
 
 
-def _own_zones(host: Host, facts: Facts) -> list[Zone]:
+def zones_of_host(host: Host, facts: Facts) -> list[Zone]:
     """The zones of the interfaces that have the host's `address`."""
     firewall = facts.firewall
     own = [str(ipaddress.ip_address(host.address))] if is_address(host.address) else facts.network.resolved or ()
