@@ -6,20 +6,21 @@ import sys
 
 import pytest
 
-from tests.versions.systems import SYSTEMS, System
+from tests.versions.systems import REPOSITORY, SYSTEMS, System
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 
-SUBJECTS = {
-    "ingress": ("tests/integration/test_ingress.py",),
-    "names": ("tests/integration/test_names.py",),
-    "acme": ("tests/integration/test_acme.py",),
-}
-"""The arguments of pytest for each."""
+SUBJECTS = {"ingress": "test_ingress*.py", "names": "test_name*.py", "acme": "test_acme.py"}
+"""Their files in tests/integration."""
+WITHOUT_COMPILERS = "not TestMatrix or glibc or busybox"
+"""The other clients of the names' tests are compiled, or need Java."""
 
 
 @pytest.mark.parametrize("subject", SUBJECTS)
 @pytest.mark.parametrize("system", SYSTEMS, ids=lambda system: system.name)
 def test_programs_of_the_system_pass_the_loopback_tests(system: System, subject: str) -> None:
-    done = system.run(sys.executable, "-m", "pytest", "-q", "-p", "no:cacheprovider", *SUBJECTS[subject], capture=True)
+    files = sorted(map(str, (REPOSITORY / "tests/integration").glob(SUBJECTS[subject])))
+    assert files
+    options = ["-q", "-p", "no:cacheprovider", "-k", WITHOUT_COMPILERS]
+    done = system.run(sys.executable, "-m", "pytest", *options, *files, capture=True)
     assert done.returncode == 0, f"with {system.versions()}:\n{done.stdout}{done.stderr}"
