@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from mesosctl.inspection.check import CheckResult, CheckSeverity, HostView
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
-from mesosctl.tasks.firewall.exposure import Exposure, exposures
+from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
 
 
 def findings(view: HostView) -> Iterator[CheckResult]:
@@ -18,7 +18,7 @@ def findings(view: HostView) -> Iterator[CheckResult]:
     yield from exposed
 
 
-def _exposed(view: HostView, exposure: Exposure) -> CheckResult:
+def _exposed(view: HostView, exposure: ExposedPort) -> CheckResult:
     port, gap = exposure
     return view.warning(
         "firewall",

@@ -31,12 +31,12 @@ class FirewallGap(NamedTuple):
         return int(first) <= max(port.number, port.last) and port.number <= int(last or first)
 
 
-class Exposure(NamedTuple):
+class ExposedPort(NamedTuple):
     port: Port
     gap: FirewallGap
 
 
-def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Exposure]:
+def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[ExposedPort]:
     """sshd's port is the operator's matter, and so is a zone that accepts everything."""
     zones = rules.zones_of_host(host, facts)
     gaps = [gap for zone in zones for gap in _gaps_of_zone(zone, facts.firewall)]
@@ -45,7 +45,7 @@ def exposures(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Exposure]:
         if port.number == host.ssh.port or rules.is_public(cluster, host, port):
             continue
         if gap := next((gap for gap in gaps if gap.includes(port)), None):
-            yield Exposure(port, gap)
+            yield ExposedPort(port, gap)
 
 
 def _gaps_of_zone(zone: Zone, firewall: FirewallFacts) -> Iterator[FirewallGap]:
