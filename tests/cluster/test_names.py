@@ -150,7 +150,7 @@ def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: Lab
         eventually(lambda: tasks.work("intranet"))
 
         cluster.edit(lambda document: document.update(names={"enabled": False}))
-        cluster.mesosctl("bootstrap", "--yes")
+        cluster.mesosctl("bootstrap", "--yes", "--accept", "lost-names")
         assert (tasks.resolve("intranet"), tasks.resolve("leader.mesos")) == ({"192.0.2.7"}, {""})
         traces = "{ ip link; ip netns; iptables -S; ls /run /etc/systemd/system; ps ax; } | grep mesos-name[s] || true"
         assert cluster.sh("h2", traces) == ""
