@@ -185,12 +185,12 @@ def test_drift_is_seen_with_a_diff_and_put_right(box: Box) -> None:
 
 def test_notes_of_a_later_release_are_left_alone(box: Box) -> None:
     """And so is everything else: not even the lock is taken."""
-    box.sh("mkdir -p /var/lib/mesosctl; echo 2 >/var/lib/mesosctl/format")
+    box.sh("mkdir -p /var/lib/mesosctl; echo 3 >/var/lib/mesosctl/format")
     before = box.snapshot("/var/lib/mesosctl"), box.snapshot("/srv/t")
     lock = Lock(run="r1", control_machine="c1", seconds=60, owner="me")
     for mode, options in ((PLAN, {}), (APPLY, {"lock": lock}), (REVERT, {"lock": lock})):
         found = box.run(example(), mode, **options)
-        assert found.locked == "/var/lib/mesosctl is in format 2, which this release of mesosctl does not support"
+        assert found.locked == "/var/lib/mesosctl is in format 3, which this release of mesosctl does not support"
     assert (box.snapshot("/var/lib/mesosctl"), box.snapshot("/srv/t")) == before
     box.sh("[ ! -e /run/mesosctl.lock ]")
 
