@@ -22,6 +22,13 @@ class IpRoute(NamedTuple):
     """The network is on the link, not behind a gateway."""
 
 
+class LocalNameServer(NamedTuple):
+    """Another program's socket at the port of DNS."""
+
+    address: str
+    program: str
+
+
 @frozen(kw_only=True)
 class NetworkFacts:
     """Facts about the addresses and routes of a host. The routes and what follows them are only collected for Docker's
@@ -40,6 +47,8 @@ class NetworkFacts:
     """The settings of an engine that is not running; None without that file."""
     bridge_flags: bool = False
     """The command line of that engine may configure the bridge."""
+    name_servers: tuple[LocalNameServer, ...] = ()
+    """Collected on hosts with names. Those at a single address are known only in the preflight check."""
 
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
@@ -49,6 +58,7 @@ def variables(cluster: Cluster, host: Host) -> dict[str, str]:
         "own_address": host.address,
         "own_name": host.address if _is_name(host.address) else "",
         "bridged": "1" if bridged else "",
+        "has_names": "1" if host.has(Role.NAMES) else "",
         "peer_names": _peer_names(cluster) if bridged else "",
     }
 
@@ -75,7 +85,16 @@ def read(answer: PrintedValues) -> NetworkFacts:
         peers=tuple(dict.fromkeys(filter(None, map(ipv4, [*answer.all("peer"), *connected])))),
         daemon_json=base64.b64decode(settings[0]).decode(errors="replace") if settings else None,
         bridge_flags=bool(answer.first("bridge_flags")),
+        name_servers=tuple(map(_name_server, answer.all("name_server"))),
     )
+
+
+def _name_server(line: str) -> LocalNameServer:
+    """From `ss`: the local address and port, and users:(("name",pid=1,fd=3))."""
+    local, _, users = line.partition(" ")
+    process = re.search(r'"([^"]*)",pid=(\d+)', users)
+    program = f"{process[1]} (process {process[2]})" if process else "another program"
+    return LocalNameServer(local.rpartition(":")[0].strip("[]"), program)
 
 
 def ipv4(text: str) -> IPv4Address | None:

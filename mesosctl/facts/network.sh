@@ -1,5 +1,5 @@
 # Facts about a host's addresses and routes; read by network.py. See host.sh for tell and note.
-# The head of the program sets own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
+# The head of the program sets has_names, own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
 # new_bridge is set for a run that may start Docker (engine/occupants.py).
 # shellcheck disable=SC2086 # lists of words
 set -- ${SSH_CONNECTION:-}
@@ -15,6 +15,12 @@ if [ -n "${new_bridge-}" ] || [ "$bridged$deep" = 11 ]; then
 		while [ $((_count += 1)) -le 2000 ] && read -r _line; do tell route "$_line"; done
 	}
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
+fi
+if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then
+	ss -Hlntup 'sport = :53' 2>/dev/null | while read -r _ _ _ _ _local _ _users; do
+		_pid=${_users#*pid=}
+		grep -qs '/mesos-names\.service$' "/proc/${_pid%%,*}/cgroup" || tell name_server "$_local $_users"
+	done
 fi
 if [ -n "${new_bridge-}" ]; then
 	for _file in /etc/resolv.conf /run/systemd/resolve/resolv.conf; do
