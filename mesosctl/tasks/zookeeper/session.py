@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import struct
 
+from mesosctl.tasks.ask import TLS_CLIENT
 from mesosctl.templates.filters import sh
 
 EMPTY_NODES = 5
@@ -28,7 +29,7 @@ _CLOSE = _printf(struct.pack(">ii", 1, _CLOSE_SESSION))
 _OPEN = (
     'if [ -n "$tls" ] && command -v openssl >/dev/null',
     "then case $address in *:*) address=[$address] ;; esac",
-    'coproc { SSL_CERT_FILE=/dev/null exec openssl s_client -quiet -connect "$address:$port"; }',  # as in ask.py
+    f'coproc {{ exec env {TLS_CLIENT} "$address:$port"; }}',
     "exec 3<&${COPROC[0]} 4>&${COPROC[1]}",
     "else exec 3<>/dev/tcp/$address/$port 4>&3",
     "fi",
