@@ -7,6 +7,7 @@ import asyncio
 import contextlib
 import os
 import re
+import resource
 import signal
 from collections.abc import Sequence
 from pathlib import Path
@@ -19,6 +20,7 @@ _MASTER, _WORKER = "master.sock", "worker.sock"
 _POLL_SECONDS = 0.02
 _GLANCE_SECONDS = 1.0
 """A worker that fails to start may leave a connection to its socket unanswered."""
+_MOST_DESCRIPTORS = 2**20
 _COMMANDS_A_LINE = 20
 _NOT_LOADED = "HAProxy did not load its configuration; its messages are in the log"
 _MASTER_LINE = re.compile(r"(?m)^(\d+) +master +(?:\d+ +)?(\d+) +(?:\[failed|\d+d)")
@@ -38,6 +40,16 @@ class _Processes(NamedTuple):
     """How often it has begun one."""
     workers: list[int]
     """Process ids, also of old workers and of one that is still starting."""
+
+
+def connection_limit() -> str:
+    """Lines for the section `global`.
+
+    Left to itself, HAProxy reserves a descriptor for the check of every slot, though few run at a time. So more apps
+    would leave fewer connections, and at last it would not start. A connection takes two descriptors.
+    """
+    descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MOST_DESCRIPTORS)
+    return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
 
 
 def write_atomically(path: Path, content: bytes) -> None:

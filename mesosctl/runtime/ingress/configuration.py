@@ -19,6 +19,7 @@ from mesosctl.marathon_model.answers.serving import route_key
 from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend as ProxyBackend
 from mesosctl.runtime.balancing.backends import backend_name as backend_name
+from mesosctl.runtime.balancing.haproxy import connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
 from mesosctl.runtime.ingress.plan import WebPorts
 from mesosctl.runtime.ingress.proofs import PROBE_HEADER, ROUTE_HEADER, ProbeDepth
@@ -83,6 +84,7 @@ global
   chroot {settings.run_dir}/empty
   stats socket {settings.run_dir}/worker.sock mode 600 level admin expose-fd listeners
   log stdout format short daemon
+{connection_limit()}
   noreuseport
   hard-stop-after 1h
   ssl-default-bind-options ssl-min-ver TLSv1.2
