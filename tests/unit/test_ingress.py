@@ -49,6 +49,8 @@ VALID = {
     "HTTP_BACKEND_PROXYPASS_PATH": "/a",
     "HTTP_BACKEND_REVPROXY_PATH": "/a",
     "DEPLOYMENT_GROUP": "web",
+    "TIMEOUT": "600",
+    "BACKEND_PROTOCOL": "grpc",
 }
 
 
