@@ -23,7 +23,7 @@ class StandInMarathon(ThreadingHTTPServer):
         self.report = None
         """The last one of the ingress."""
         self._routes, self._revisions = {}, {}
-        self._version, self._document = 0, b""
+        self._version, self._document, self._unchanged = 0, b"", {}
         self._published = threading.Condition()
         self.publish_routes()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
@@ -44,8 +44,10 @@ class StandInMarathon(ThreadingHTTPServer):
     def publish_routes(self):
         self.publish({"routes": list(self._routes.values()), "revisions": self._revisions})
 
-    def publish(self, document):
+    def publish(self, document, *, unchanged=None):
+        """`unchanged` is the answer, but for its digest, to a controller that has the document."""
         with self._published:
+            self._unchanged = unchanged or {}
             self._version += 1
             self._document = msgspec.json.encode({**document, "digest": str(self._version)})
             self._published.notify_all()
@@ -57,7 +59,7 @@ class StandInMarathon(ThreadingHTTPServer):
     def answer_after(self, digest):
         with self._published:
             has_changed = self._published.wait_for(lambda: str(self._version) != digest, _WAIT_SECONDS)
-            return self._document if has_changed else msgspec.json.encode({"digest": digest})
+            return self._document if has_changed else msgspec.json.encode({**self._unchanged, "digest": digest})
 
     def handle_error(self, request, client_address):
         """A controller that stops leaves its request behind."""
