@@ -127,7 +127,7 @@ def test_a_rotation_changes_login_and_certificate_and_loses_no_request(cluster: 
     secrets = "cd /etc/mesos-ingress && grep login settings.json && sha256sum cluster.pem"
     before = cluster.sh("h1", secrets).splitlines()
     with no_request_fails(cluster, *INGRESSES):
-        cluster.mesosctl("secure", "--rotate", "--yes")
+        cluster.mesosctl("secure", "--rotate", "--yes", "--accept", "lost-authority")
         deploy(cluster, "three")
     assert set(before).isdisjoint(cluster.sh("h1", secrets).splitlines())
 
