@@ -81,12 +81,13 @@ def answers(cluster: Cluster) -> str:
 def haproxy_package(cluster: Cluster, facts: Facts, *further_packages: str) -> list[Resource]:
     if not facts.package_manager:
         return []
+    names = ("haproxy", *further_packages)
     return [
-        Packages(names=("haproxy", *further_packages), manager=facts.package_manager, proxy=environment(cluster)),
+        Packages(names=names, manager=facts.package_manager, proxy=environment(cluster), may_go_early=True),
         # Debian starts a service when it installs it. One that was there before is not ours to stop.
         Command(
             name=f"haproxy disabled in favour of {SERVICE}",
-            check="! recorded 'package haproxy' || ! systemctl is-enabled --quiet haproxy",
+            check="! recorded 'package haproxy' || ! starts_at_boot haproxy",
             apply="systemctl disable --now haproxy",
         ),
     ]
