@@ -71,6 +71,11 @@ def _apps(count: int) -> list[Request]:
     return [Request("PUT", "/v2/apps", part) for part in (*at_limits.in_parts(apps), [last])]
 
 
+def _change(count: int) -> list[Request]:
+    apps = at_limits.GROUPS["change_size"](2 * count - 1)["apps"]
+    return [Request("PUT", "/v2/apps", apps[: count - 1]), Request("PUT", "/v2/apps", apps[count - 1 :])]
+
+
 def _groups(count: int) -> list[Request]:
     size = DEFAULTS["change_size"]
     parents = [f"/g{number}" for number in range((count - 1) // size)]
@@ -108,6 +113,7 @@ _IN_SEVERAL: dict[str, Callable[[int], list[Request]]] = {
     "total_jobs": lambda count: [Request("POST", "/v1/jobs", at_limits.job(f"j{n}")) for n in range(count)],
     "total_job_runs": _job_runs,
     "total_secrets": lambda count: [Request("PUT", f"/v2/secrets/s{n}", {"value": "x"}) for n in range(count)],
+    "change_size": _change,
     "total_apps": _apps,
     "total_groups": _groups,
     "total_dependencies": _dependencies,
