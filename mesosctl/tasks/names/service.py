@@ -57,7 +57,9 @@ APPARMOR = Block(
 _DOWN = f"[ ! -f {NETWORK_SCRIPT} ] || sh {NETWORK_SCRIPT} down"
 NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DOWN, revert_if=f"[ -d {RUN_DIR} ]")
 """The unit creates it; this lets `reset` remove it."""
-_PACKAGE_UNITS = "unbound.service unbound-resolvconf.service unbound-anchor.timer"
+_PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
+_TIMER = "unbound-anchor.timer"
+"""On the RHEL family it belongs to a library, which may have been installed for another program."""
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
 _LISTENS_EVERYWHERE = r"grep -qsE '^ *[0-9]+: 0+:0035 0+:0000 0A' /proc/net/tcp /proc/net/tcp6"
 
@@ -135,14 +137,17 @@ def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
         Command(
             name="unbound kept from starting at its installation",
             check=f"[ -x /usr/sbin/unbound ] || {_MASKED}",
-            apply=f"systemctl mask --runtime {_PACKAGE_UNITS}",
+            apply=f"{{ systemctl is-enabled --quiet {_TIMER} 2>/dev/null || systemctl mask --runtime {_TIMER}; }} && "
+            f"systemctl mask --runtime {_PACKAGE_UNITS}",
         ),
         Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)),
         Command(
             name=f"unbound disabled in favour of {SERVICE}",
             check=f"! recorded 'package unbound' || ! {{ {_MASKED} || systemctl is-enabled --quiet unbound; }}",
-            apply=f"systemctl unmask --runtime {_PACKAGE_UNITS} && "
-            f'for unit in {_PACKAGE_UNITS}; do systemctl disable --now "$unit" 2>/dev/null || :; done',
+            apply=f"units={sh(_PACKAGE_UNITS)}; "
+            f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
+            "systemctl unmask --runtime $units && "
+            'for unit in $units; do systemctl disable --now "$unit" 2>/dev/null || :; done',
         ),
         *([APPARMOR] if is_debian else []),
         *haproxy_package(cluster, facts),
