@@ -4,11 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from enum import StrEnum
+from typing import Any, NamedTuple
+
+PROBE_NAME = "probe.l4lb.thisdcos.directory"
+"""A VIP that HAProxy answers itself, so that VIPs can be tried without an app. It exists if any other does."""
 
 
 class NamesTrouble(StrEnum):
+    ROUTE = "route"
     RESOLVER = "resolver"
+    VIPS = "vips"
     FIREWALL = "firewall"
+    CONTAINER_VIPS = "container-vips"
     RESOLV_CONF = "resolv-conf"
     UPDATE = "update"
     FILES = "files"
@@ -16,15 +23,24 @@ class NamesTrouble(StrEnum):
     MARATHON = "marathon"
     """It gets no current names from Marathon, and serves the last ones."""
     UNRESOLVED_HOST = "unresolved-host"
+    TASKS = "tasks"
+    """HAProxy cannot connect to healthy tasks of a VIP."""
     UNSPECIFIED = "unspecified"
     """Releases before 0.4 have no codes."""
 
 
-def trouble_code(status: Mapping[str, object]) -> str:
-    """A `NamesTrouble`, or "" if all is well."""
-    if not status["trouble"]:
-        return ""
-    return str(status.get("trouble_code") or NamesTrouble.UNSPECIFIED)
+class NamesFinding(NamedTuple):
+    code: str
+    """A `NamesTrouble`, perhaps of a later release."""
+    message: str
+
+
+def findings_of(status: Mapping[str, Any]) -> tuple[NamesFinding, ...]:
+    """The gravest first. Releases before 0.4 report only that one."""
+    if "findings" in status:
+        return tuple(NamesFinding(finding["code"], finding["message"]) for finding in status["findings"])
+    code = status.get("trouble_code") or NamesTrouble.UNSPECIFIED
+    return (NamesFinding(str(code), status["trouble"]),) if status["trouble"] else ()
 
 
 def may_lack_marathon(code: str) -> bool:

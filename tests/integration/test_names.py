@@ -6,6 +6,7 @@ import json
 import os
 import shlex
 import shutil
+import signal
 import socket
 import struct
 import subprocess
@@ -68,13 +69,20 @@ class Site:
         (folder / "settings.json").write_text(json.dumps(settings))
 
     def start(self):
-        self.process = subprocess.Popen([sys.executable, "-m", "mesosctl.runtime.names", self.folder / "settings.json"])
+        self.process = subprocess.Popen(
+            [sys.executable, "-m", "mesosctl.runtime.names", self.folder / "settings.json"], process_group=0
+        )
         eventually(lambda: self.process.poll() is not None or (self.folder / "run" / "status.json").exists())
         assert self.process.poll() is None
 
     def stop(self):
         self.process.terminate()
         assert self.process.wait(60) == 0
+
+    def kill_leftovers(self):
+        """The forwarder outlasts the controller."""
+        with suppress(ProcessLookupError):
+            os.killpg(self.process.pid, signal.SIGKILL)
 
     def status(self):
         return json.loads((self.folder / "run" / "status.json").read_text())
@@ -121,6 +129,7 @@ def site(tmp_path, monkeypatch):
         stack.enter_context(ThreadPoolExecutor()).submit(serve_upstream, upstream, site.forwarded)
         stack.callback(upstream.sendto, b"", (UPSTREAM, site.port))
         site.start()
+        stack.callback(site.kill_leftovers)
         stack.callback(site.stop)
         yield site
 
@@ -180,6 +189,7 @@ def test_names_and_vips_follow_marathon_and_outlive_it(site):
         assert echoes(pooled)
 
         site.stop()
+        assert site.ask("www.corp.test") == ["192.0.2.7"]  # for programs that have not read resolv.conf again
         assert RESOLVER not in (site.folder / "run" / "tasks" / "host.conf").read_text()
         settings = json.loads((site.folder / "settings.json").read_text())
         settings["marathons"] = [f"http://127.0.0.1:{free_port()}"]

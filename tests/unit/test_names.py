@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import msgspec
@@ -27,7 +28,7 @@ from mesosctl.marathon_model.names import (
 from mesosctl.model import Role
 from mesosctl.runtime.docker.create import ContainerPlace, create_request
 from mesosctl.runtime.marathon.api.names import NameTable
-from mesosctl.runtime.names import records, resolv_conf
+from mesosctl.runtime.names import records, resolv_conf, routing
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.published import ContainerResolver
 from mesosctl.runtime.names.settings import NamesSettings
@@ -181,30 +182,34 @@ def test_vips_keep_their_addresses_and_never_share_one():
     assert sorted(full.values()) == [f"10.0.0.{number}" for number in range(1, 7)]
 
 
-def servers(path, longest=10_000):
-    return [line.split()[1] for line in path.read_text().splitlines() if "nameserver" in line and len(line) < longest]
+def servers(path):
+    return [line.removeprefix("nameserver ") for line in path.read_text().splitlines() if "nameserver" in line]
 
 
-def test_tasks_have_the_hosts_servers_as_fallbacks_that_musl_sees_only_when_needed(settings, tmp_path, monkeypatch):
+def test_tasks_have_only_the_resolver_while_it_serves_and_otherwise_the_hosts_servers(settings, tmp_path, monkeypatch):
     monkeypatch.setattr(resolv_conf, "UPLINK_FILES", (str(tmp_path / "uplinks"),))
     (tmp_path / "uplinks").write_text("nameserver 10.0.0.53\nnameserver fd00::53\n")
-    lines = ["nameserver 198.19.240.1", "nameserver 127.0.0.53 # stub", "search corp", "options rotate ndots:2"]
+    lines = ["nameserver 198.19.240.1", "nameserver 127.0.0.53 # stub", "search corp", "options ndots:2"]
     Path(settings.resolv_conf).write_text("\n".join(lines))
     host, bridge, dns = tmp_path / "tasks/host.conf", tmp_path / "tasks/bridge.conf", resolv_conf.read_host(settings)
     resolv_conf.publish(settings, dns, serving=True, reachable=True)
-    assert (servers(host), servers(bridge)) == (["198.19.240.1", "127.0.0.53"], ["198.19.240.1", "10.0.0.53"])
-    assert servers(bridge, longest=255) == ["198.19.240.1"]
+    assert servers(host) == servers(bridge) == ["198.19.240.1"]
     assert host.read_text().endswith("search corp\noptions ndots:2\n")
     inode = bridge.stat().st_ino
+    resolv_conf.publish(settings, dns, serving=True, reachable=False)
+    assert (servers(host), servers(bridge)) == (["198.19.240.1"], ["10.0.0.53"])
     resolv_conf.publish(settings, dns, serving=False, reachable=True)
-    assert (servers(bridge, longest=255), bridge.stat().st_ino) == (["10.0.0.53"], inode)
+    assert (servers(host), servers(bridge), bridge.stat().st_ino) == (["127.0.0.53"], ["10.0.0.53"], inode)
 
 
-def test_containers_keep_the_servers_of_the_docker_engine(settings, tmp_path):
+def test_other_names_of_containers_go_to_the_servers_of_the_docker_engine(settings, monkeypatch):
+    networks = {"eth0": "10.0.0.0/24", "own0": "172.17.0.0/16"}
+    table = [routing.KernelRoute(device, IPv4Network(network), flags=1) for device, network in networks.items()]
+    monkeypatch.setattr(routing, "read_table", lambda: table)
     Path(settings.resolv_conf).write_text("nameserver 10.0.0.53\n")
-    Path(settings.docker_settings).write_text('{"dns": ["10.9.9.9"]}')
-    resolv_conf.publish(settings, resolv_conf.read_host(settings), serving=True, reachable=True)
-    assert servers(tmp_path / "tasks/bridge.conf", longest=255) == ["198.19.240.1", "10.9.9.9"]
+    Path(settings.docker_settings).write_text('{"dns": ["10.9.9.9"], "bridge": "own0"}')
+    clients = resolv_conf.read_host(settings).servers_by_client(settings.address)
+    assert clients == {"198.19.240.1/32": ("10.0.0.53",), "172.17.0.0/16": ("10.9.9.9",)}
 
 
 @pytest.mark.parametrize(

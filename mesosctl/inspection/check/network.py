@@ -7,9 +7,10 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
 from mesosctl.inspection.check import CheckResult, HostView
-from mesosctl.model import Host
+from mesosctl.model import Host, Role
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.firewall import rules
+from mesosctl.tasks.names import service as names_service
 from mesosctl.tasks.ports import Port, calls, listening, port_advice
 
 CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
@@ -110,6 +111,8 @@ def _ports(view: HostView) -> Iterator[CheckResult]:
                 f"{port.number} ({port.what}) is in use by {listener.process}, process {listener.pid}",
                 port_advice(port.program, ".".join(map(str, port.path))),
             )
+    if view.host.has(Role.NAMES) and (conflict := names_service.port_conflict(view.cluster, view.facts)):
+        yield view.error("ports", conflict, names_service.PORT_ADVICE)
     told = [
         f"{', '.join(numbers)} {state}"
         for numbers, state in ((ours, "used by the cluster's services"), (free, "free"))

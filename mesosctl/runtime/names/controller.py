@@ -1,4 +1,4 @@
-"""Keeps unbound, HAProxy and the tasks' resolv.conf in line with Marathon and the host. Reports in `status.json`."""
+"""Keeps the resolver, HAProxy and the tasks' resolv.conf in line with Marathon and the host. Writes `status.json`."""
 
 from __future__ import annotations
 
@@ -10,28 +10,29 @@ import logging
 import os
 import signal
 import socket
-from collections.abc import Iterator
+from collections.abc import Awaitable, Iterator
 from pathlib import Path
 from typing import NoReturn
 
 import msgspec
 
-from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
-from mesosctl.marathon_model.names_trouble import NamesTrouble
+from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError, write_atomically
-from mesosctl.runtime.names import host_resolvers, namespaces, records, resolv_conf
+from mesosctl.runtime.names import namespaces, records, resolv_conf, systemd_resolved, unbound
 from mesosctl.runtime.names.feed import NameFeed
+from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
+from mesosctl.runtime.names.network_watch import NetworkWatch
 from mesosctl.runtime.names.settings import NamesSettings
-from mesosctl.runtime.names.unbound import CONFIGURATION, Unbound, UnboundError, answers
-from mesosctl.runtime.names.vips import VipBalancer, assign_addresses
+from mesosctl.runtime.names.unbound import CONFIGURATION, Unbound, UnboundError
+from mesosctl.runtime.names.vips import VipBalancer, assign_addresses, probe_address
 
 log = logging.getLogger(__name__)
 
 _FAILURES = (UnboundError, HaproxyError, OSError, msgspec.MsgspecError)
 _FILE_SECONDS, _CHECK_SECONDS = 0.25, 2.0
-_PATIENCE = 3
-"""A check that gets no answer for a second is repeated this often: a packet may be lost, or the host busy."""
+_TASKS_SECONDS = 6.0
 _replace = msgspec.structs.replace
 
 
@@ -45,11 +46,13 @@ class NamesController:
         self._updating = asyncio.Lock()
         self._feed = NameFeed(lambda: self._settings, self._changed)
         self._unbound, self._balancer = Unbound(settings), VipBalancer(settings)
+        self._forwarder = ForwarderProcess(settings.address, settings.port)
+        self._network = NetworkWatch(settings, settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
-        self._upstream = self._dns.host.servers[0]
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
         self._records_basis: object = None
-        self._is_serving, self._is_reachable = False, True
+        self._is_serving = False
+        self._unreachable_tasks: set[Upstream] = set()
         self._mounted: object = None
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
         self._status = b""
@@ -63,13 +66,15 @@ class NamesController:
         try:
             self._publish()
             _retire_leftovers(self._settings.run_dir)
-            await self._unbound.serve(self._dns, self._upstream, self._records())
+            await self._unbound.serve(self._records())
+            await self._forwarder.serve(self._rules())
             self._is_serving = True
             self._publish()
             _tell_systemd(b"READY=1")
             self._changed.set()
-            work = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated(), self._watch())
-            parts += map(asyncio.create_task, (stopping.wait(), self._choose_upstream(), self._check(), *work))
+            following = (self._feed.follow(), self._feed.look_up_hosts(), self._keep_updated())
+            watching = (self._watch(), self._check(), self._check_tasks())
+            parts += map(asyncio.create_task, (stopping.wait(), *following, *watching))
             for part in (await asyncio.wait(parts, return_when=asyncio.FIRST_COMPLETED))[0]:
                 part.result()
         finally:
@@ -93,16 +98,19 @@ class NamesController:
                 await self._update()
 
     async def _update(self) -> None:
-        trouble, current, vips = "", self._records(), list(self._vips())
-        # HAProxy is first, so that a VIP accepts connections once its name resolves.
-        for step in (self._balancer.serve(vips), self._unbound.serve(self._dns, self._upstream, current)):
-            try:
-                await step
-            except _FAILURES as error:
-                log.error("%s", error)
-                trouble = str(error)
-        self._troubles[NamesTrouble.UPDATE] = trouble
+        """HAProxy comes before unbound, so that a VIP accepts connections once its name resolves."""
+        current, vips = self._records(), list(self._vips())
+        failure = await _failure_of(self._balancer.serve(vips))
+        if self._balancer.has_vips:
+            current |= records.of_probe(probe_address(self._settings))
+        self._troubles[NamesTrouble.UPDATE] = await _failure_of(self._unbound.serve(current)) or failure
         self._report()
+
+    def _rules(self) -> ForwardingRules:
+        clients = self._dns.servers_by_client(self._settings.address)
+        return ForwardingRules(
+            zones=records.ZONES, authority=unbound.ADDRESS, port=self._settings.port, clients=clients
+        )
 
     def _records(self) -> records.Records:
         feed, known, settings = self._feed, self._feed.known, self._settings
@@ -128,19 +136,20 @@ class NamesController:
         ordered = sorted(vips, key=lambda vip: (vip.name, vip.port))
         for (name, port), group in itertools.groupby(ordered, lambda vip: (vip.name, vip.port)):
             shared = list(group)
-            upstreams = (_replace(each, host=address_of(each.host)) for vip in shared for each in vip.upstreams)
+            upstreams = (_replace(task, host=address_of(task.host)) for vip in shared for task in vip.upstreams)
             route = IngressRoute(
                 f"/{name}",
                 port,
                 checked=all(vip.checked for vip in shared),
                 instances=sum(vip.instances for vip in shared),
-                upstreams=tuple(each for each in upstreams if each.host),
+                upstreams=tuple(upstream for upstream in upstreams if upstream.host),
             )
             yield known.vips[name], route
 
     def _publish(self) -> None:
         settings = self._settings
-        resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=self._is_reachable)
+        reachable = self._network.containers_reach_resolver
+        resolv_conf.publish(settings, self._dns, serving=self._is_serving, reachable=reachable)
         if (mounted := (self._is_serving, _identity(settings.resolv_conf))) != self._mounted:
             namespaces.mount_resolv_conf(settings.run_dir, serving=self._is_serving)
             self._mounted = mounted
@@ -148,103 +157,108 @@ class NamesController:
     async def _watch(self) -> None:
         """Notices changed files, and programs that have exited."""
         seen: object = None
+        programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
+        programs = {"the forwarder": self._forwarder, "unbound": self._unbound, "HAProxy": self._balancer}
         while True:
-            if self._unbound.has_exited or self._balancer.has_exited:
-                raise ChildProcessError(f"{'unbound' if self._unbound.has_exited else 'HAProxy'} has exited")
+            for name, program in programs.items():
+                if program.has_exited:
+                    raise ChildProcessError(f"{name} has exited")
             files = (str(self._settings_file), self._settings.resolv_conf, *resolv_conf.UPLINK_FILES)
             if (present := list(map(_identity, files))) != seen:
                 seen = present
-                self._read_files()
-                await host_resolvers.register(self._settings)
+                await self._read_files()
+                await systemd_resolved.register(self._settings)
             await asyncio.sleep(_FILE_SECONDS)
 
-    def _read_files(self) -> None:
-        before = (self._settings, self._dns)
+    async def _read_files(self) -> None:
         try:
             self._dns = resolv_conf.read_host(self._settings)
-            if self._dns.host.servers != before[1].host.servers:
-                self._upstream = self._dns.host.servers[0]
+            await self._forwarder.serve(self._rules())
             self._publish()
             settings = msgspec.json.decode(self._settings_file.read_bytes(), type=NamesSettings)
-            self._settings = self._settings if settings == self._settings else settings
-            self._troubles[NamesTrouble.FILES] = ""
         except _FAILURES as error:
             self._troubles[NamesTrouble.FILES] = str(error)
-        if before != (self._settings, self._dns):
+            return
+        self._troubles[NamesTrouble.FILES] = ""
+        if settings != self._settings:
+            self._settings = settings
             self._changed.set()
 
     async def _check(self) -> None:
-        """Takes the resolver out of the files of tasks that it does not answer: they would wait for it every time."""
-        settings = self._settings
-
-        def ask() -> bool:
-            return any(answers(settings.address, settings.port, "mesos", 1) for _ in range(_PATIENCE))
-
-        def is_reachable() -> bool:
-            results = list(itertools.islice(namespaces.in_containers(ask), 2))
-            return any(results) if results else self._is_reachable
-
-        for turn in itertools.count():
-            self._is_serving = await asyncio.to_thread(ask)
-            if settings.namespace and self._is_serving and turn % 3 == 0:
-                self._is_reachable = await asyncio.to_thread(is_reachable)
-            self._read_files()  # Docker's networks are not files
-            try:
-                await self._feed.save()
-                self._troubles[NamesTrouble.DISK] = ""
-            except OSError as error:
-                self._troubles[NamesTrouble.DISK] = f"cannot write to {settings.work_dir}: {error.strerror}"
+        """Takes the resolver out of the files of tasks that it does not answer: they have no other."""
+        while True:
+            await self._network.look(has_vips=self._balancer.has_vips)
+            self._is_serving = self._network.resolver_answers
+            await self._read_files()  # Docker's networks are not files
+            await self._save()
             if self._troubles[NamesTrouble.UPDATE] or self._feed.unresolved:
                 self._changed.set()
             self._report()
             await asyncio.sleep(_CHECK_SECONDS)
 
-    async def _choose_upstream(self) -> None:
+    async def _check_tasks(self) -> None:
+        """A task counts as unreachable at the second look, by when Marathon knows of one that has ended."""
+        before: set[Upstream] = set()
         while True:
-            servers = self._dns.host.servers
-            chosen = await asyncio.to_thread(host_resolvers.first_answering, servers, self._settings.port)
-            if servers == self._dns.host.servers and chosen != self._upstream:
-                log.info("forwarding other names to %s", chosen)
-                self._upstream = chosen
-                self._changed.set()
-            await asyncio.sleep(_CHECK_SECONDS)
+            await asyncio.sleep(_TASKS_SECONDS)
+            now = await self._balancer.unreachable_tasks()
+            self._unreachable_tasks, before = now & before, now
 
-    def _present_troubles(self) -> Iterator[tuple[NamesTrouble, str]]:
+    async def _save(self) -> None:
+        try:
+            await self._feed.save()
+            self._troubles[NamesTrouble.DISK] = ""
+        except OSError as error:
+            self._troubles[NamesTrouble.DISK] = f"cannot write to {self._settings.work_dir}: {error.strerror}"
+
+    def _findings(self) -> Iterator[NamesFinding]:
         """The gravest first."""
-        settings = self._settings
-        if not self._is_serving:
-            yield NamesTrouble.RESOLVER, "unbound does not answer"
-        if not self._is_reachable:
-            yield NamesTrouble.FIREWALL, f"a firewall keeps containers from port 53 of {settings.address}"
-        if _identity(settings.resolv_conf) is None:
-            yield NamesTrouble.RESOLV_CONF, f"there is no {settings.resolv_conf}"
-        yield from ((code, message) for code, message in self._troubles.items() if message)
+        yield from self._network.findings()
+        if _identity(self._settings.resolv_conf) is None:
+            yield NamesFinding(NamesTrouble.RESOLV_CONF, f"there is no {self._settings.resolv_conf}")
+        yield from (NamesFinding(code, message) for code, message in self._troubles.items() if message)
         if self._feed.trouble:
-            yield NamesTrouble.MARATHON, self._feed.trouble
+            yield NamesFinding(NamesTrouble.MARATHON, self._feed.trouble)
         for host in self._feed.unresolved:
-            yield NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}"
+            yield NamesFinding(NamesTrouble.UNRESOLVED_HOST, f"cannot resolve the host {host}")
+        if self._unreachable_tasks and not self._feed.trouble:  # without Marathon, they may have ended
+            first, *others = sorted(self._unreachable_tasks, key=lambda upstream: upstream.task)
+            message = f"VIPs cannot reach the task {first.task} at {first.host}:{first.port}"
+            yield NamesFinding(NamesTrouble.TASKS, f"{message}, and {len(others)} more" if others else message)
+
+    def _problems(self) -> Iterator[str]:
+        """Those of single apps."""
+        known, is_up_to_date = self._feed.known, not self._changed.is_set()
+        for id, app in known.apps.items():
+            yield from (f"{id}: {problem}" for problem in app.problems)
+            for vip in app.vips:
+                if is_up_to_date and vip.name not in known.vips:
+                    yield f"{id}: {vip.name}.{VIP_DOMAIN} is not served: names.network is full"
 
     def _report(self) -> None:
-        settings, known = self._settings, self._feed.known
-        code, trouble = next(self._present_troubles(), ("", ""))
-        problems = [f"{id}: {problem}" for id, app in known.apps.items() for problem in app.problems]
-        problems += [
-            f"{id}: {vip.name}.{VIP_DOMAIN} is not served: names.network is full"
-            for id, app in known.apps.items()
-            for vip in app.vips
-            if vip.name not in known.vips and not self._changed.is_set()
-        ]
+        known, findings = self._feed.known, list(self._findings())
+        gravest = findings[0] if findings else NamesFinding("", "")
         report = {
             "apps": sum(bool(app.tasks) for app in known.apps.values()),
             "vips": len(known.vips),
-            "trouble": trouble,
-            "trouble_code": code,
-            "problems": sorted(problems),
+            "trouble": gravest.message,
+            "trouble_code": gravest.code,
+            "findings": [finding._asdict() for finding in findings],
+            "problems": sorted(self._problems()),
         }
         if (status := msgspec.json.encode(report)) != self._status:
             with contextlib.suppress(OSError):  # a full disk must not end the service
-                write_atomically(Path(settings.run_dir, "status.json"), status + b"\n")
+                write_atomically(Path(self._settings.run_dir, "status.json"), status + b"\n")
                 self._status = status
+
+
+async def _failure_of(step: Awaitable[None]) -> str:
+    try:
+        await step
+    except _FAILURES as error:
+        log.error("%s", error)
+        return str(error)
+    return ""
 
 
 def _identity(path: str | Path) -> tuple[int, int] | None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
+from mesosctl.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.runtime.names.settings import NamesSettings
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
@@ -56,6 +57,10 @@ def of_cluster(settings: NamesSettings, master: Leader, marathon: Leader, addres
 
 def of_vips(addresses: Mapping[str, str]) -> Records:
     return _collect((f"{name}.{VIP_DOMAIN}", _address(address)) for name, address in addresses.items())
+
+
+def of_probe(address: str) -> Records:
+    return _collect([(PROBE_NAME, _address(address))])
 
 
 def _address(address: str) -> str:

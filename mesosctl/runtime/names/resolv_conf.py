@@ -1,4 +1,4 @@
-"""Reads how the host resolves names, and writes the resolv.conf of tasks: our resolver, then the host's servers."""
+"""Reads how the host resolves names, and writes the resolv.conf of tasks: our resolver, or else the host's servers."""
 
 from __future__ import annotations
 
@@ -7,21 +7,16 @@ import ipaddress
 import json
 import os
 import re
-import socket
-import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.runtime.names import published
+from mesosctl.runtime.names import published, routing
 from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")
 """They have the servers behind a resolver on loopback, which a bridge container cannot reach."""
 _BRIDGE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
-_HIDDEN_FROM_MUSL = " " * 256
-"""musl asks all servers at once, and would believe a fallback that is quicker to say that our names do not exist. It
-skips lines of this length, and reads the file again for each lookup, so it sees the fallbacks once we are stopped."""
 
 
 class ResolvConf(NamedTuple):
@@ -29,17 +24,17 @@ class ResolvConf(NamedTuple):
     search: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
 
-    def text(self, resolver: str = "", *, forwards: bool = True) -> str:
-        """With our `resolver` first. If it `forwards` other names, the servers are only its fallbacks."""
-        gap = _HIDDEN_FROM_MUSL if resolver and forwards else " "
-        options = [option for option in self.options if not (resolver and option == "rotate")]
-        lines = [
-            "# Written by mesos-names from the host's settings. It is kept up to date.",
-            *([f"nameserver {resolver}"] if resolver else []),
-            *(f"nameserver{gap}{server}" for server in self.servers),
-            *([f"search {' '.join(self.search)}"] if self.search else []),
-            *([f"options {' '.join(options)}"] if options else []),
-        ]
+    def through(self, resolver: str) -> ResolvConf:
+        """Without fallbacks: musl asks all servers at once, and would believe one that denies our names first."""
+        return self._replace(servers=(resolver,))
+
+    def text(self) -> str:
+        lines = ["# Written by mesos-names from the host's settings. It is kept up to date."]
+        lines += [f"nameserver {server}" for server in self.servers]
+        if self.search:
+            lines.append(f"search {' '.join(self.search)}")
+        if self.options:
+            lines.append(f"options {' '.join(self.options)}")
         return "\n".join(lines) + "\n"
 
 
@@ -51,6 +46,12 @@ class HostDns(NamedTuple):
     engine_has_servers: bool
     """Docker's `dns` setting: containers must not get the answers of the host's servers."""
     bridge_networks: tuple[str, ...]
+
+    def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
+        """The networks that may ask the resolver, each with the servers that get its other names."""
+        own_network = "127.0.0.0/8" if ipaddress.ip_address(resolver).is_loopback else f"{resolver}/32"
+        for_containers = self.bridge.servers if self.engine_has_servers else self.host.servers
+        return {own_network: self.host.servers} | dict.fromkeys(self.bridge_networks, for_containers)
 
 
 def parse(text: str, own: str) -> ResolvConf:
@@ -82,42 +83,54 @@ def _read(path: str) -> str:
 
 def _routable(conf: ResolvConf) -> ResolvConf:
     addresses = map(ipaddress.ip_address, conf.servers)
-    return conf._replace(servers=tuple(str(each) for each in addresses if each.version == 4 and not each.is_loopback))
+    routable = (address for address in addresses if address.version == 4 and not address.is_loopback)
+    return conf._replace(servers=tuple(map(str, routable)))
+
+
+def _read_engine(settings: NamesSettings) -> tuple[ResolvConf, str]:
+    """What Docker's daemon.json sets for containers, and the name of its default bridge."""
+    try:
+        engine = json.loads(_read(settings.docker_settings) or "{}")
+        servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
+    except (ValueError, AttributeError, TypeError):
+        return ResolvConf(), ""
+    return ResolvConf(tuple(_addresses(servers, settings.address)), search, options), str(engine.get("bridge", ""))
 
 
 def read_host(settings: NamesSettings) -> HostDns:
     host = parse(_read(settings.resolv_conf), settings.address)
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
-    bridge = _routable(host)
-    if not bridge.servers:
-        bridge = next((conf for conf in map(_routable, uplinks) if conf.servers), bridge)
-    try:
-        engine = json.loads(_read(settings.docker_settings) or "{}")
-        servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
-    except (ValueError, AttributeError, TypeError):
-        servers = search = options = ()
-    servers = tuple(_addresses(servers, settings.address))
-    bridge = ResolvConf(servers or bridge.servers, search or bridge.search, options or bridge.options)
-    host = host._replace(servers=host.servers or ("127.0.0.1",))  # as the C libraries do
-    return HostDns(host, bridge, bool(servers), tuple(sorted(_bridge_networks())))
-
-
-def _bridge_networks() -> Iterator[str]:
-    for fields in map(str.split, _read("/proc/net/route").splitlines()[1:]):
-        if _BRIDGE.fullmatch(fields[0]) and int(fields[7], 16):
-            address, mask = (socket.inet_ntoa(int(fields[at], 16).to_bytes(4, sys.byteorder)) for at in (1, 7))
-            yield str(ipaddress.IPv4Network(f"{address}/{mask}", strict=False))
+    inherited = next((conf for conf in map(_routable, (host, *uplinks)) if conf.servers), _routable(host))
+    engine, default_bridge = _read_engine(settings)
+    bridge_networks = {
+        str(route.network)
+        for route in routing.read_table()
+        if route.is_direct and (_BRIDGE.fullmatch(route.device) or route.device == default_bridge)
+    }
+    return HostDns(
+        host=host._replace(servers=host.servers or ("127.0.0.1",)),  # as the C libraries do
+        bridge=ResolvConf(
+            servers=engine.servers or inherited.servers,
+            search=engine.search or inherited.search,
+            options=engine.options or inherited.options,
+        ),
+        engine_has_servers=bool(engine.servers),
+        bridge_networks=tuple(sorted(bridge_networks)),
+    )
 
 
 def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: bool) -> None:
     """Write the files of tasks. `reachable`: whether bridge containers can reach the resolver. Raises OSError."""
-    folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address * serving
+    folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
+    for_host = dns.host.through(resolver) if serving else dns.host
+    for_bridge = dns.bridge.through(resolver) if serving and reachable else dns.bridge
+    with_fallbacks = (resolver, *dns.bridge.servers) if reachable else dns.bridge.servers
     files = {
-        published.HOST_FILE: dns.host.text(resolver),
-        published.BRIDGE_FILE: dns.bridge.text(resolver * reachable, forwards=not dns.engine_has_servers),
+        published.HOST_FILE: for_host.text(),
+        published.BRIDGE_FILE: for_bridge.text(),
         f"{published.HOST_FILE}.stopped": dns.host.text(),  # the unit copies these if this process is killed
         f"{published.BRIDGE_FILE}.stopped": dns.bridge.text(),
-        published.SERVERS_FILE: " ".join((settings.address * reachable, *dns.bridge.servers)),
+        published.SERVERS_FILE: " ".join(with_fallbacks),
     }
     folder.mkdir(exist_ok=True)
     for name, text in files.items():

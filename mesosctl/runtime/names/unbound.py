@@ -1,4 +1,4 @@
-"""The unbound process. It answers our names from local data, and forwards all others to one server of the host."""
+"""The unbound process. It answers our names from local data, on loopback, where the forwarder asks it."""
 
 from __future__ import annotations
 
@@ -6,54 +6,30 @@ import asyncio
 import contextlib
 import itertools
 import signal
-import socket
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from mesosctl.runtime.balancing.haproxy import START_SECONDS, write_atomically
 from mesosctl.runtime.names.records import TTL, ZONES, Records
-from mesosctl.runtime.names.resolv_conf import HostDns
 from mesosctl.runtime.names.settings import NamesSettings
 
+ADDRESS = "127.0.53.53"
 CONFIGURATION = "unbound.conf"
 _BATCH = 500
 _MOST_CHANGES = 5000
 """For more names, a reload is quicker."""
-_BUILT_IN_ZONES = ("localhost", "127.in-addr.arpa", "home.arpa", "onion", "test", "invalid", "resolver.arpa")
-"""unbound would answer them itself, unlike the host's servers."""
 
 
 class UnboundError(Exception):
     pass
 
 
-def answers(address: str, port: int, name: str, seconds: float) -> bool:
-    """Whether a name server gives any answer in time. Raises OSError if it cannot be asked, or refuses the packet."""
-    question = b"".join(bytes([len(label)]) + label.encode() for label in (*name.split("."), ""))
-    family, kind, _, _, destination = socket.getaddrinfo(address, port, type=socket.SOCK_DGRAM)[0]
-    with socket.socket(family, kind) as connection, contextlib.suppress(TimeoutError):
-        connection.settimeout(seconds)
-        connection.connect(destination)
-        connection.send(b"mn\1\0\0\1\0\0\0\0\0\0" + question + b"\0\1\0\1")
-        return connection.recv(512).startswith(b"mn")
-    return False
-
-
-def _server(settings: NamesSettings, dns: HostDns) -> str:
-    bridges = "refuse_non_local" if dns.engine_has_servers else "allow"
-    lines = [
-        f"interface: {settings.address}",
-        f"port: {settings.port}",
-        f"access-control: {settings.address}/32 allow",
-        f"access-control-view: {settings.address}/32 changing",
-        *(f"access-control: {network} {bridges}" for network in dns.bridge_networks),
-        *(f"access-control-view: {network} changing" for network in dns.bridge_networks),
-        *(f'local-zone: "{zone}." nodefault' for zone in _BUILT_IN_ZONES),
-        *(f'local-zone: "{zone}." static' for zone in ZONES),
-        *(f'local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"' for zone in ZONES),
-    ]
-    if settings.address.startswith("127."):  # its clients have another address of loopback
-        lines += ["access-control: 127.0.0.0/8 allow", "access-control-view: 127.0.0.0/8 changing"]
+def _server(settings: NamesSettings) -> str:
+    """`refuse_non_local` keeps it from asking any other server."""
+    zones = "".join(
+        f'  local-zone: "{zone}." static\n  local-data: "{zone}. {TTL} SOA mesos. root.mesos. 1 60 60 60 {TTL}"\n'
+        for zone in ZONES
+    )
     return f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
 remote-control:
@@ -70,14 +46,14 @@ server:
   use-syslog: no
   verbosity: 0
   module-config: iterator
-  do-not-query-localhost: no
-  unblock-lan-zones: yes
-  qname-minimisation: no
   rrset-roundrobin: yes
   so-reuseport: no
   incoming-num-tcp: 100
-  infra-host-ttl: 5
-""" + "".join(f"  {line}\n" for line in lines)
+  interface: {ADDRESS}
+  port: {settings.port}
+  access-control: 127.0.0.0/8 refuse_non_local
+  access-control-view: 127.0.0.0/8 changing
+{zones}"""
 
 
 def _lines(records: Records) -> Iterator[str]:
@@ -89,33 +65,32 @@ class Unbound:
         self._settings = settings
         self._folder = Path(settings.run_dir)
         self._process: asyncio.subprocess.Process | None = None
-        self._loaded: tuple[str, str] | None = None
         self._records: Records = {}
+        self._has_records = False
+        """False before the start and after a failure, when its state is unknown."""
 
     @property
     def has_exited(self) -> bool:
         return self._process is not None and self._process.returncode is not None
 
-    async def serve(self, dns: HostDns, upstream: str, records: Records) -> None:
+    async def serve(self, records: Records) -> None:
         """Start unbound, or bring it up to date. Raises UnboundError and OSError."""
-        needed = (_server(self._settings, dns), f"{upstream}@{self._settings.port}")
-        loaded, self._loaded = self._loaded, None  # after a failure its state is unknown
-        if loaded == needed and len(records.keys() ^ self._records.keys()) <= _MOST_CHANGES:
+        can_change = self._has_records and len(records.keys() ^ self._records.keys()) <= _MOST_CHANGES
+        self._has_records = False
+        if can_change:
             await self._change(records)
         else:
-            await self._load(*needed, records)
-        self._loaded, self._records = needed, records
+            await self._load(records)
+        self._records, self._has_records = records, True
 
     def stop(self) -> None:
         if self._process:
             with contextlib.suppress(ProcessLookupError):
                 self._process.send_signal(signal.SIGKILL)  # it has no state, and may hang
 
-    async def _load(self, server: str, upstream: str, records: Records) -> None:
-        """A forward zone for the root without `forward-first` keeps it away from the root servers."""
+    async def _load(self, records: Records) -> None:
         data = "".join(f'  local-data: "{line}"\n' for line in _lines(records))
-        forward = f'forward-zone:\n  name: "."\n  forward-no-cache: yes\n  forward-addr: {upstream}\n'
-        write_atomically(self._folder / CONFIGURATION, (server + data + forward).encode())
+        write_atomically(self._folder / CONFIGURATION, (_server(self._settings) + data).encode())
         if self._process:
             await self._tell("reload")
         else:

@@ -12,12 +12,38 @@ import signal
 import zlib
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
-from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy
 from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
-from mesosctl.runtime.ingress.configuration import ProxyBackend, backend_name
 from mesosctl.runtime.names.settings import NamesSettings
+
+
+class VipListener(NamedTuple):
+    address: str
+    backend: ProxyBackend
+    """The `index` of its route is the port."""
+
+    @property
+    def layout(self) -> VipLayout:
+        backend = self.backend
+        return VipLayout(self.address, backend.name, is_checked=backend.route.checked, slots=len(backend.slots))
+
+
+class VipLayout(NamedTuple):
+    """What only a reload can change about a VIP."""
+
+    address: str
+    name: str
+    is_checked: bool
+    slots: int
+
+
+def probe_address(settings: NamesSettings) -> str:
+    """Of a VIP that HAProxy answers itself, at the resolver's port. No name is assigned this address."""
+    return str(ipaddress.IPv4Network(settings.vip_network).network_address)
 
 
 def assign_addresses(names: Collection[str], present: Mapping[str, str], network: str) -> dict[str, str]:
@@ -25,7 +51,9 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
     name that returns gets the same. If the network is full, the remaining names get none."""
     pool = ipaddress.IPv4Network(network)
     size = pool.num_addresses - 2
-    addresses = {name: each for name, each in present.items() if name in names and ipaddress.ip_address(each) in pool}
+    addresses = {
+        name: address for name, address in present.items() if name in names and ipaddress.ip_address(address) in pool
+    }
     taken = set(addresses.values())
     for name in sorted(set(names) - addresses.keys())[: size - len(taken)]:
         start = zlib.crc32(name.encode())
@@ -35,7 +63,7 @@ def assign_addresses(names: Collection[str], present: Mapping[str, str], network
     return addresses
 
 
-def render(settings: NamesSettings, listeners: Iterable[tuple[str, ProxyBackend]]) -> Iterator[str]:
+def render(settings: NamesSettings, listeners: Iterable[VipListener]) -> Iterator[str]:
     """Old workers have no time limit, and idle connections the longest that HAProxy allows: they may be a pool's."""
     yield f"""\
 # Written by mesos-names from Marathon's apps. Changes are overwritten.
@@ -58,12 +86,20 @@ defaults
   timeout client 24d
   timeout server 24d
 """
+    namespace = f" namespace {settings.namespace}" if settings.namespace else ""
+    yield f"""\
+frontend _probe
+  mode http
+  timeout client 5s
+  bind {probe_address(settings)}:{settings.port}{namespace}
+  http-request return status 204
+"""
     for address, backend in listeners:
-        yield f"listen {backend.name}\n  balance leastconn\n"
-        yield f"  bind {address}:{backend.route.index}{f' namespace {settings.namespace}' * bool(settings.namespace)}\n"
+        yield f"listen {backend.name}\n  balance leastconn\n  bind {address}:{backend.route.index}{namespace}\n"
+        check = " check inter 10s downinter 1s rise 1" if backend.route.checked else ""
         for number, slot in enumerate(backend.slots):
             server = f"{slot[0]}:{slot[1]}" if slot else "127.0.0.1:1 disabled"
-            yield f"  server s{number} {server}{' check inter 10s downinter 1s rise 1' * backend.route.checked}\n"
+            yield f"  server s{number} {server}{check}\n"
 
 
 class VipBalancer(Haproxy):
@@ -73,26 +109,43 @@ class VipBalancer(Haproxy):
         super().__init__(settings)
         self._settings = settings
         self._backends: dict[str, ProxyBackend] = {}
-        self._layout: object = []
-        """Everything about the running configuration that only a reload can change."""
+        self._layouts: list[VipLayout] = []
+        self._needs_reload = False
+        """After a failure, its state is unknown."""
         Path(settings.run_dir, "empty").mkdir(exist_ok=True)
         Path(settings.run_dir, "master.sock").unlink(missing_ok=True)  # a previous HAProxy may still have connections
+
+    @property
+    def has_vips(self) -> bool:
+        return bool(self._backends)
 
     async def serve(self, routes: Iterable[tuple[str, IngressRoute]]) -> None:
         """`routes`: each with its address; the `index` is the port. Raises HaproxyError and OSError."""
         listeners, commands = [], []
         for address, route in routes:
             old = self._backends.get(backend_name(route))
-            new = ProxyBackend(route, False, assign_slots(route, old.slots if old else ()))
-            listeners.append((address, new))
+            new = ProxyBackend(route, is_public=False, slots=assign_slots(route, old.slots if old else ()))
+            listeners.append(VipListener(address, new))
             commands += slot_commands(old, new)
-        layout = [(address, each.name, each.route.checked, len(each.slots)) for address, each in listeners]
-        loaded, self._layout = self._layout, None  # after a failure its state is unknown
-        if layout != loaded:
+        layouts = [listener.layout for listener in listeners]
+        needs_reload = self._needs_reload or layouts != self._layouts
+        self._needs_reload = True
+        if needs_reload:
             await self.load("".join(render(self._settings, listeners)))
         elif commands:
             await self.tell(commands)
-        self._layout, self._backends = layout, {each.name: each for _, each in listeners}
+        self._needs_reload, self._layouts = False, layouts
+        self._backends = {listener.backend.name: listener.backend for listener in listeners}
+
+    async def unreachable_tasks(self) -> set[Upstream]:
+        """Those that Marathon calls healthy, and to which HAProxy cannot connect."""
+        failed = await self.failed_servers() if self.has_vips else set()
+        unreachable = set()
+        for name, backend in self._backends.items():
+            down = {slot for number, slot in enumerate(backend.slots) if slot and (name, f"s{number}") in failed}
+            ready = (upstream for upstream in backend.route.upstreams if upstream.state == "ready")
+            unreachable |= {upstream for upstream in ready if (upstream.host, upstream.port) in down}
+        return unreachable
 
     def retire(self) -> None:
         """Stop listening. HAProxy exits when its last connection ends, so a restart of the service cuts none."""

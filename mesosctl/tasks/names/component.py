@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
-from mesosctl.marathon_model.names_trouble import may_lack_marathon, trouble_code
+from mesosctl.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
@@ -18,6 +18,21 @@ from mesosctl.tasks.status import Description, HostStatus, Probe, asked
 from mesosctl.text import plural, printable
 
 _SHOWN_PROBLEMS = 3
+_DOCKER_RULES = "if Docker's rules were flushed, restart Docker on that host; otherwise"
+_FIXES: dict[str, str] = {
+    NamesTrouble.ROUTE: "`ip rule` and `ip route show table all` on that host show what takes precedence",
+    NamesTrouble.FIREWALL: "let that host's firewall admit Docker's bridges to this address, by UDP and TCP",
+    NamesTrouble.CONTAINER_VIPS: f"{_DOCKER_RULES} let its firewall forward from Docker's bridges to {service.SERVICE}",
+    NamesTrouble.TASKS: "open the agents' port range (by default 31000-32000) for the other agents",
+}
+"""For troubles that a restart of the service does not end."""
+
+
+@frozen(kw_only=True)
+class ResolverFinding:
+    code: str
+    """A `NamesTrouble`."""
+    message: str
 
 
 @frozen(kw_only=True)
@@ -28,6 +43,8 @@ class ResolverState:
     trouble: str = ""
     """Why some tasks cannot use it, or why its names may be out of date."""
     trouble_code: str = ""
+    findings: tuple[ResolverFinding, ...] = ()
+    """All troubles, the gravest first."""
     problems: tuple[str, ...] = ()
     """Those of single apps."""
 
@@ -47,6 +64,11 @@ class Resolvers:
     trouble: str = ""
     trouble_code: str = ""
     problems: tuple[str, ...] = ()
+
+    @property
+    def fix(self) -> str:
+        """For the trouble; "" if it is to restart the service."""
+        return _FIXES.get(self.trouble_code, "")
 
     @property
     def healthy(self) -> bool:
@@ -79,12 +101,14 @@ def read(answer: PrintedValues) -> ResolverState:
         report = json.loads(answer.first("names"))
     except ValueError:
         return ResolverState(resolving=False)
+    findings = tuple(ResolverFinding(code=code, message=message) for code, message in findings_of(report))
     return ResolverState(
         resolving=True,
         apps=report["apps"],
         vips=report["vips"],
         trouble=report["trouble"],
-        trouble_code=trouble_code(report),
+        trouble_code=findings[0].code if findings else "",
+        findings=findings,
         problems=tuple(report["problems"]),
     )
 

@@ -1,69 +1,106 @@
-# The network of mesos-names: `up` creates it, `down` removes it and all that is left of the service.
+# The network of mesos-names: `up` creates it, `repair` puts back what others have removed, and `down` removes it and all
+# that is left of the service.
 # The resolver has the host's end of a link, and the VIPs are in a namespace at the other end. Without a default route
 # there, only this host and the containers behind its NAT get answers. The network outlasts the service, so that open
 # connections survive a restart, and queries are refused at once instead of timing out.
-# The head sets name, resolver, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
+# The head sets name, network, resolver, gateway, vips, and ufw (1 if ufw must admit containers to the resolver).
 # shellcheck shell=sh disable=SC2154
 set -eu
 run=/run/$name
 
-# rules OPTION ADDRESS: runs iptables for each rule, and ignores failures, which the service reports. ufw leaves the
-# chain INPUT alone when it reloads. firewalld needs none: Docker puts its bridges into a zone that accepts everything.
-rules() {
+# The kernel drops the routes of a link that goes down. This one needs no link, and then keeps the packets from the
+# default route. systemd-networkd removes foreign routes, except those of the protocol `kernel`.
+guard() {
+	[ "$(cat "$run/guard" 2>/dev/null)" = "$network" ] || remove_guard
+	echo "$network" >"$run/guard"
+	ip route replace unreachable "$network" proto kernel
+}
+
+remove_guard() {
+	[ ! -f "$run/guard" ] || ip route delete unreachable "$(cat "$run/guard")" 2>/dev/null || :
+	rm -f "$run/guard"
+}
+
+# each_rule FUNCTION ADDRESS: ignores failures, which the service reports. ufw leaves the chain INPUT alone when it
+# reloads. firewalld needs no rules: Docker puts its bridges into a zone that accepts everything.
+each_rule() {
 	for bridge in docker0 br-+; do
 		for protocol in udp tcp; do
-			iptables -w "$1" INPUT -i $bridge -d "$2" -p $protocol --dport 53 -m comment --comment "$name" -j ACCEPT || :
+			"$1" INPUT -i $bridge -d "$2" -p $protocol --dport 53 -m comment --comment "$name" -j ACCEPT || :
 		done
 	done
 }
+insert_rule() { iptables -w -C "$@" 2>/dev/null || iptables -w -I "$@"; }
+delete_rule() { iptables -w -D "$@" 2>/dev/null; }
+
+open_firewall() {
+	[ -n "$ufw" ] || return 0
+	echo "$resolver" >"$run/firewall"
+	each_rule insert_rule "$resolver"
+}
 
 close_firewall() {
-	[ ! -f "$run/firewall" ] || rules -D "$(cat "$run/firewall")" 2>/dev/null
+	[ ! -f "$run/firewall" ] || each_rule delete_rule "$(cat "$run/firewall")"
 	rm -f "$run/firewall"
 }
 
-remove_link() {
-	[ ! -e "/sys/class/net/$name" ] || ip link delete "$name"
+has_link() { ip link show dev "$name" >/dev/null 2>&1; }
+
+remove_namespace() {
+	! has_link || ip link delete "$name"
 	[ ! -e "/run/netns/$name" ] || ip netns delete "$name"
 	rm -f "$run/network"
 }
 
-create_link() {
+create_namespace() {
 	ip netns add "$name"
-	ip link add "$name" type veth peer name host netns "$name"
+	echo "$resolver $vips" >"$run/network"
+}
+
+# Keeps the namespace, in which HAProxy listens.
+connect() {
+	has_link || ip link add "$name" type veth peer name host netns "$name"
 	ip -n "$name" -batch - <<-END
 		link set lo up
-		address add $gateway/30 dev host
+		address replace $gateway/30 dev host
 		link set host up
-		route add local $vips dev lo
+		route replace local $vips dev lo
 	END
-	ip address add "$resolver/30" dev "$name"
-	echo "$resolver $vips" >"$run/network"
+	ip -batch - <<-END
+		address replace $resolver/30 dev $name
+		link set $name up
+		route replace $vips via $gateway dev $name
+	END
 }
 
 case $1 in
 up)
 	mkdir -p "$run"
-	if [ "$(cat "$run/network" 2>/dev/null)" != "$resolver $vips" ] || ! ip -4 address show dev "$name" 2>/dev/null | grep -qF " $resolver/"; then
-		remove_link
-		create_link
+	guard
+	if [ "$(cat "$run/network" 2>/dev/null)" != "$resolver $vips" ] || [ ! -e "/run/netns/$name" ]; then
+		remove_namespace
+		create_namespace
 	fi
-	ip link set "$name" up
-	ip route replace "$vips" via "$gateway" dev "$name"
+	connect
 	close_firewall
-	if [ -n "$ufw" ]; then
-		echo "$resolver" >"$run/firewall"
-		rules -I "$resolver"
-	fi
+	open_firewall
 	# AppArmor's profile for unbound has to be loaded with our lines in it.
 	if [ -d /sys/kernel/security/apparmor ] && [ -f /etc/apparmor.d/usr.sbin.unbound ]; then
 		apparmor_parser -r /etc/apparmor.d/usr.sbin.unbound || :
 	fi
 	;;
+repair)
+	# A script for another network waits for the restart that follows its installation.
+	[ "$(cat "$run/network")" = "$resolver $vips" ] || exit 0
+	guard
+	connect
+	open_firewall
+	;;
 down)
 	systemctl kill --signal=KILL "$name.service" 2>/dev/null || : # HAProxy may still have connections
 	close_firewall
-	remove_link
+	remove_namespace
+	remove_guard
 	rm -rf "$run"
 	;;
 esac

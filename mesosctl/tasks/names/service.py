@@ -13,6 +13,7 @@ from ipaddress import IPv4Network
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
+from mesosctl.marathon_model.names_trouble import NamesTrouble
 from mesosctl.model import Cluster, FirewallMode, Host, Names, Role
 from mesosctl.model.once import once_per_cluster
 from mesosctl.model.vault import NAMES
@@ -46,9 +47,14 @@ FILES = (UNIT, SETTINGS_FILE, NETWORK_SCRIPT)
 DATA_ENTRIES = ("names.json", ".names.json.new")
 REPORT = f"""for _ in 1 2 3 4 5 6 7 8; do
 	_report=; {{ read -r _report <{STATUS_FILE}; }} 2>/dev/null
-	case $_report in *'cannot follow Marathon'* | *'from Marathon yet'*) sleep 0.5 ;; *) break ;; esac
+	case $_report in
+	*'"trouble_code":"{NamesTrouble.MARATHON}"'*) ;;
+	'' | *'"trouble_code":'* | *'"trouble":""'*) break ;;
+	esac
+	sleep 0.5
 done; printf %s "$_report\""""
-"""Prints the controller's status. One that waits to try again gets the time to find a Marathon that has returned."""
+"""Prints the controller's status. One that waits to try again gets the time to find a Marathon that has returned;
+so does any trouble of a release without codes."""
 APPARMOR = Block(
     path="/etc/apparmor.d/local/usr.sbin.unbound",
     name="names",
@@ -60,8 +66,12 @@ NETWORK = Command(name=f"network of {SERVICE}", check=":", apply=":", revert=_DO
 _PACKAGE_UNITS = "unbound.service unbound-resolvconf.service"
 _TIMER = "unbound-anchor.timer"
 """On the RHEL family it belongs to a library, which may have been installed for another program."""
+PORT_ADVICE = (
+    "stop that program, or keep it to its own addresses (for dnsmasq: `bind-interfaces` and "
+    f"`except-interface={SERVICE}`); or set names.enabled to false"
+)
+_ALL_ADDRESSES = ("0.0.0.0", "*", "::")
 _MASKED = "[ -L /run/systemd/system/unbound.service ]"
-_LISTENS_EVERYWHERE = r"grep -qsE '^ *[0-9]+: 0+:0035 0+:0000 0A' /proc/net/tcp /proc/net/tcp6"
 
 
 class NamesUnit(NamedTuple):
@@ -92,18 +102,12 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     declared = cluster.names
     unit = NamesUnit(cluster.name, f"{CURRENT}/libexec/mesos/{SERVICE}", SETTINGS_FILE, NETWORK_SCRIPT, RUN_DIR)
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
-    busy = "another program listens at port 53 of all addresses: bind it to its own ones, or set names.enabled to false"
     return [
-        Command(
-            name=f"port 53 of {network_of(declared).resolver}",
-            check=f"! {_LISTENS_EVERYWHERE}",
-            apply=f"echo {sh(busy)}; false",
-        ),
         *_packages(cluster, facts),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=declared.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
         File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True),
-        File(path=NETWORK_SCRIPT, content=_network_script(declared, has_ufw), notify=(SERVICE,)),
+        File(path=NETWORK_SCRIPT, content=network_script(declared, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=f"[ -f {STATUS_FILE} ] && {resolves(cluster)}", start=False),
@@ -155,8 +159,9 @@ def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
 
 
 @functools.cache
-def _network_script(declared: Names, has_ufw: bool) -> str:
-    values = {"name": SERVICE, **network_of(declared)._asdict(), "ufw": "1" * has_ufw}
+def network_script(declared: Names, *, has_ufw: bool) -> str:
+    values = {"name": SERVICE, "network": declared.network, **network_of(declared)._asdict()}
+    values["ufw"] = "1" if has_ufw else ""
     head = " ".join(f"{name}={sh(value)}" for name, value in values.items())
     body = files("mesosctl.tasks.names").joinpath("network.sh").read_text()
     return f"# Written by mesosctl; changes made here are put back.\n{head}\n{body}"
@@ -168,7 +173,7 @@ def _settings(cluster: Cluster) -> str:
     scheme = "https" if marathon.https_only else "http"
     document = {
         "marathons": [
-            f"{scheme}://{endpoint(each.address, marathon.client_port)}" for each in cluster.with_role(Role.MARATHON)
+            f"{scheme}://{endpoint(host.address, marathon.client_port)}" for host in cluster.with_role(Role.MARATHON)
         ],
         "login": _login(cluster),
         "authorities": (cluster.mesos.tls and cluster.mesos.tls.ca) or "",
@@ -198,6 +203,18 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
         yield Refusal("names-system", host.name, what, "set names.enabled to false")
     if what := network_conflict(cluster, facts):
         yield Refusal("names-network", host.name, what, "set names.network to a network that the hosts do not use")
+    if what := port_conflict(cluster, facts):
+        yield Refusal("port-foreign", host.name, what, PORT_ADVICE)
+
+
+def port_conflict(cluster: Cluster, facts: Facts) -> str:
+    """Says which program has the resolver's port; "" if there is none."""
+    resolver = network_of(cluster.names).resolver
+    for server in facts.network.name_servers:
+        if server.address in (*_ALL_ADDRESSES, resolver):
+            where = resolver if server.address == resolver else "all addresses"
+            return f"the names need port 53, at which {server.program} listens on {where}"
+    return ""
 
 
 def network_conflict(cluster: Cluster, facts: Facts) -> str:

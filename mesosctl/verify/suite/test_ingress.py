@@ -6,8 +6,10 @@ import json
 
 from testinfra.host import Host
 
+from mesosctl.inspection import probe_clients
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.tasks.refusal import some
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch
 from mesosctl.verify.services import running, starts_again, starts_with_host
@@ -41,3 +43,12 @@ def test_ingress_follows_marathon(host: Host) -> None:
     running(host, "mesos-ingress")
     trouble = json.loads(host.file("/run/mesos-ingress/status.json").content_string)["trouble"]
     assert not trouble, trouble
+
+
+@check(Role.INGRESS)
+def test_urls_lead_to_their_tasks(host: Host) -> None:
+    """Each host name has its certificate, and leads to a task of its app"""
+    running(host, "mesos-ingress")
+    probes = probe_clients.read_urls("", host.run("sh -c %s", probe_clients.urls_program()).stdout)
+    failures = [probe.failure for probe in probes if probe.failure]
+    assert not failures, some(failures, "URLs")

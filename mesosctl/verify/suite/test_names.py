@@ -7,8 +7,9 @@ import time
 
 from testinfra.host import Host
 
-from mesosctl.marathon_model.names_trouble import may_lack_marathon, trouble_code
-from mesosctl.model import Role
+from mesosctl.inspection import probe_clients
+from mesosctl.marathon_model.names_trouble import findings_of, may_lack_marathon
+from mesosctl.model import Cluster, Role
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import running, starts_again, starts_with_host
 
@@ -20,11 +21,11 @@ _AS_TASK = "mount --bind /run/mesos-names/tasks/host.conf /etc/resolv.conf && ge
 def _trouble(host: Host) -> str:
     """After a restart of Marathon, the service needs a moment to find it again."""
     for _ in range(10):
-        status = json.loads(host.file("/run/mesos-names/status.json").content_string)
-        if not may_lack_marathon(trouble_code(status)):
+        findings = findings_of(json.loads(host.file("/run/mesos-names/status.json").content_string))
+        if not (findings and may_lack_marathon(findings[0].code)):
             break
         time.sleep(0.5)
-    return str(status["trouble"])
+    return "; ".join(finding.message for finding in findings)
 
 
 @check(Role.NAMES)
@@ -48,3 +49,13 @@ def test_names_follow_marathon(host: Host) -> None:
     running(host, "mesos-names")
     trouble = _trouble(host)
     assert not trouble, trouble
+
+
+@check(Role.NAMES)
+def test_tasks_reach_names_and_vips(host: Host, cluster: Cluster) -> None:
+    """Command tasks, and the containers that are running, resolve a name and connect to a VIP"""
+    running(host, "mesos-names")
+    probes = probe_clients.read_names("", host.run("sh -c %s", probe_clients.names_program(cluster)).stdout)
+    assert probes, "the probe has ended without a result"
+    failures = [probe.failure for probe in probes if probe.failure]
+    assert not failures, "; ".join(failures)

@@ -1,16 +1,13 @@
-"""The host's own name servers: which one gets other names, and how systemd-resolved learns of ours."""
+"""Tells systemd-resolved of our domains."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import logging
 import os
-from collections.abc import Sequence
 
 from mesosctl.runtime.names.records import ZONES
 from mesosctl.runtime.names.settings import NamesSettings
-from mesosctl.runtime.names.unbound import answers
 
 log = logging.getLogger(__name__)
 
@@ -22,16 +19,6 @@ resolvectl domain "$link" "$@" && resolvectl default-route "$link" no && resolve
     resolvectl dnsovertls "$link" no && resolvectl dns "$link" "$address"
 """
 """The server is last: before the domains are set, it would get all names, and forward them back."""
-
-
-def first_answering(servers: Sequence[str], port: int) -> str:
-    """The C library asks them in their order, and a later one may not know the internal names. unbound, given them
-    all, would choose at random."""
-    for server in servers if len(servers) > 1 else ():
-        with contextlib.suppress(OSError):
-            if any(answers(server, port, "localhost", 1) for _ in range(2)):
-                return server
-    return servers[0]
 
 
 async def register(settings: NamesSettings) -> None:

@@ -1,0 +1,67 @@
+"""The part of `doctor` that goes the way of clients."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass
+
+from mesosctl.engine.probe import ask
+from mesosctl.engine.run import Run
+from mesosctl.inspection import probe_clients
+from mesosctl.inspection.doctor import Cause
+from mesosctl.inspection.probe_clients import NameProbe, UrlProbe
+from mesosctl.model import Host, Role
+from mesosctl.tasks.refusal import SHOWN
+
+_URL_FIXES = {
+    "task": "check that the task listens at its port, and that no firewall keeps this host from the agent's port range",
+}
+_RESTART = "mesosctl logs {0} --limit {1} may show why; mesosctl restart {0} --limit {1} restarts it"
+
+
+@dataclass(frozen=True, slots=True)
+class ClientWays:
+    names: tuple[NameProbe, ...] = ()
+    urls: tuple[UrlProbe, ...] = ()
+
+    def causes(self, troubled_apps: Collection[str]) -> Iterator[Cause]:
+        """`troubled_apps` are listed already, with the reason why their tasks do not answer."""
+        if failed := [probe for probe in self.names if probe.failure]:
+            yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names")
+        by_fault: dict[str, list[UrlProbe]] = {}
+        for probe in self.urls:
+            if probe.failure and not (probe.fault == "task" and probe.app in troubled_apps):
+                by_fault.setdefault(probe.fault, []).append(probe)
+        for fault, alike in by_fault.items():
+            yield _cause("url-not-served", "URLs are not served", alike, "mesos-ingress", _URL_FIXES.get(fault, ""))
+
+
+def go(run: Run, faulty: Collection[str]) -> ClientWays:
+    """Hosts that are known to be `faulty` are left out: their probes would only wait, and then repeat the fault."""
+
+    def program(host: Host) -> str:
+        programs = {Role.NAMES: probe_clients.names_program(run.cluster), Role.INGRESS: probe_clients.urls_program()}
+        return "".join(
+            f'(\n{text}\n) </dev/null | while read -r _line; do tell {role} "$_line"; done\n'
+            for role, text in programs.items()
+            if host.has(role)
+        )
+
+    hosts = [host for host in run.alive if host.name not in faulty and (host.has(Role.NAMES) or host.has(Role.INGRESS))]
+    answers = ask(run, "clients", program, hosts=hosts) if hosts else {}
+    names: list[NameProbe] = []
+    urls: list[UrlProbe] = []
+    for host in hosts:
+        if answer := answers.get(host.name):
+            names += probe_clients.read_names(host.name, "\n".join(answer.all(Role.NAMES)))
+            if host.has(Role.INGRESS):
+                urls += probe_clients.read_urls(host.name, answer.first(Role.INGRESS))
+    return ClientWays(tuple(names), tuple(urls))
+
+
+def _cause(id: str, what: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Cause:
+    hosts = tuple(dict.fromkeys(probe.host for probe in failed))
+    lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]
+    if len(failed) > SHOWN:
+        lines.append(f"and {len(failed) - SHOWN} more")
+    return Cause(id, what, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])))

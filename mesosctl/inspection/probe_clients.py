@@ -1,0 +1,103 @@
+"""Goes the way of clients, for `doctor` and `verify`: to each URL through an ingress host, and to a name and a VIP.
+
+Each probe is a sh program for a host, and a function that reads what it prints.
+"""
+
+from __future__ import annotations
+
+import json
+import shlex
+from dataclasses import dataclass
+from enum import StrEnum
+
+from mesosctl.engine.probe import script
+from mesosctl.marathon_model.names_trouble import PROBE_NAME
+from mesosctl.model import Cluster
+from mesosctl.resources.program import without_comments
+from mesosctl.tasks.ingress import service as ingress
+from mesosctl.tasks.names import service as names
+from mesosctl.text import printable
+
+_URLS_SECONDS = 45
+
+
+class NameResult(StrEnum):
+    PASSED = "passed"
+    PASSED_WITHOUT_VIP = "passed-without-vip"
+    """There is no VIP, or the runtime is older than 0.4."""
+    NO_CONTAINER = "no-container"
+    NO_ROUTE = "no-route"
+    NO_NAME = "no-name"
+    NO_VIP = "no-vip"
+
+
+_CLIENTS = {"command": "command tasks", "container": "containers"}
+_NAME_FAILURES = {
+    NameResult.NO_ROUTE: "have no route to the resolver or the VIPs",
+    NameResult.NO_NAME: "cannot resolve master.mesos",
+    NameResult.NO_VIP: "cannot connect to VIPs",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class NameProbe:
+    host: str
+    client: str
+    """`command` or `container`."""
+    result: NameResult
+
+    @property
+    def has_passed(self) -> bool:
+        return self.result in (NameResult.PASSED, NameResult.PASSED_WITHOUT_VIP)
+
+    @property
+    def failure(self) -> str:
+        return f"{_CLIENTS[self.client]} {_NAME_FAILURES[self.result]}" if self.result in _NAME_FAILURES else ""
+
+
+@dataclass(frozen=True, slots=True)
+class UrlProbe:
+    host: str
+    """The ingress host."""
+    app: str
+    url: str
+    """The host name and the path."""
+    fault: str
+    """`connection`, `certificate`, `route`, `no-task` or `task`; "" if a task has answered."""
+    message: str
+
+    @property
+    def failure(self) -> str:
+        """An app without a ready task may be suspended; otherwise it is reported as an app."""
+        return "" if self.fault in ("", "no-task") else printable(f"{self.url} of {self.app}: {self.message}")
+
+
+def names_program(cluster: Cluster) -> str:
+    variables = {
+        "link": names.SERVICE,
+        "resolver": names.network_of(cluster.names).resolver,
+        "files": f"{names.RUN_DIR}/tasks",
+        "vip_name": PROBE_NAME,
+    }
+    return without_comments(script("inspection/probe_names.sh", variables))
+
+
+def read_names(host: str, printed: str) -> list[NameProbe]:
+    lines = (line.partition(" ") for line in printed.splitlines())
+    return [NameProbe(host, client, NameResult(result)) for client, _, result in lines if client in _CLIENTS]
+
+
+def urls_program() -> str:
+    """A runtime older than 0.4 has no probe, and exits with the status for an unknown option."""
+    return f'timeout {_URLS_SECONDS} sh -c {shlex.quote(ingress.PROBE)} 2>/dev/null || [ $? != 2 ] || echo "{{}}"'
+
+
+def read_urls(host: str, printed: str) -> list[UrlProbe]:
+    try:
+        results = json.loads(printed).get("names", ())
+    except ValueError:
+        return [UrlProbe(host, "all apps", "the URLs", "connection", "the probe has ended without a result")]
+    return [
+        UrlProbe(host, result["app"], result["host"] + result["path"], result["fault"], result["message"])
+        for result in results
+    ]

@@ -1,0 +1,49 @@
+# Looks up a name and connects to a VIP, as a command task and as a container would; read by probe_clients.py.
+# Prints `command RESULT` and `container RESULT`. The VIP is one that HAProxy answers itself, so no app is contacted.
+# The head sets link, resolver, files (the folder with the resolv.conf of tasks) and vip_name.
+# shellcheck shell=sh disable=SC2016,SC2154
+
+# with_file FILE COMMAND…: in a mount namespace that has this resolv.conf.
+with_file='mount --bind "$0" /etc/resolv.conf && RES_OPTIONS="timeout:2 attempts:2" exec "$@"'
+request='exec 3<>"/dev/tcp/$0/53" && printf "GET / HTTP/1.0\r\n\r\n" >&3 && read -r version _ <&3 && [ "${version%/*}" = HTTP ]'
+
+# address_of NAME FILE NETWORK
+address_of() {
+	nsenter --net="$3" unshare --mount sh -c "$with_file" "$files/$2" timeout 6 getent -s dns ahostsv4 "$1." 2>/dev/null |
+		sed -n '1s/ .*//p'
+}
+
+# try FILE NETWORK
+try() {
+	[ -n "$(address_of master.mesos "$1" "$2")" ] || { echo no-name; return; }
+	_vip=$(address_of "$vip_name" "$1" "$2")
+	[ -n "$_vip" ] || { echo passed-without-vip; return; }
+	# Without its route, the connection could leave the host.
+	ip route get "$_vip" 2>/dev/null | grep -qF " dev $link " || { echo no-route; return; }
+	if nsenter --net="$2" timeout 4 bash -c "$request" "$_vip" 2>/dev/null; then echo passed; else echo no-vip; fi
+}
+
+# is_bridged NETWORK: whether this host is its gateway.
+is_bridged() {
+	_gateway=$(nsenter --net="$1" ip route get "$resolver" 2>/dev/null | sed -n 's/.* via \([^ ]*\).*/\1/p')
+	[ -n "$_gateway" ] && ip route get "$_gateway" 2>/dev/null | grep -q '^local '
+}
+
+# The better of two, because one may be in a network that is closed on purpose.
+try_containers() {
+	_result=no-container _tried=0
+	for _network in /run/docker/netns/????????????; do
+		is_bridged "$_network" || continue
+		_result=$(try bridge.conf "$_network")
+		case $_result in passed*) break ;; esac
+		[ $((_tried += 1)) -lt 2 ] || break
+	done
+	echo "$_result"
+}
+
+if ip route get "$resolver" 2>/dev/null | grep -q '^local '; then
+	echo "command $(try host.conf /proc/self/ns/net)"
+	echo "container $(try_containers)"
+else
+	echo "command no-route"
+fi

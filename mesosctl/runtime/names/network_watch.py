@@ -1,0 +1,86 @@
+"""Finds out whether tasks can use the resolver and the VIPs, and repairs the routes and rules that they need."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import os
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
+from mesosctl.runtime.names import probes, systemd_resolved
+from mesosctl.runtime.names.probes import ContainerReach
+from mesosctl.runtime.names.settings import NamesSettings
+
+log = logging.getLogger(__name__)
+
+_REPAIR_SECONDS = 10
+
+
+class NetworkWatch:
+    def __init__(self, settings: NamesSettings, script: Path) -> None:
+        """`script`: the one with which the unit creates the network."""
+        self._settings, self._script = settings, script
+        self._has_routes = self._vip_answers = True
+        self._containers = ContainerReach.UNKNOWN
+        self.resolver_answers = True
+
+    @property
+    def containers_reach_resolver(self) -> bool:
+        return self._containers is not ContainerReach.NOTHING
+
+    def findings(self) -> Iterator[NamesFinding]:
+        """The gravest first."""
+        address, vips = self._settings.address, self._settings.vip_network
+        if not self._has_routes:
+            yield NamesFinding(NamesTrouble.ROUTE, f"the routes to {address} and {vips} cannot be restored")
+        if not self.resolver_answers:
+            yield NamesFinding(NamesTrouble.RESOLVER, "the resolver does not answer")
+        if not self._vip_answers:
+            yield NamesFinding(NamesTrouble.VIPS, "the VIPs do not answer")
+        if self._containers is ContainerReach.NOTHING:
+            yield NamesFinding(NamesTrouble.FIREWALL, f"a firewall keeps containers from port 53 of {address}")
+        if self._containers is ContainerReach.RESOLVER_ONLY:
+            yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
+
+    async def look(self, *, has_vips: bool) -> None:
+        """Raises FileNotFoundError if the namespace is gone: HAProxy has to start anew in another."""
+        namespace = self._settings.namespace
+        if namespace and not os.path.exists(f"/run/netns/{namespace}"):
+            raise FileNotFoundError(f"the network namespace {namespace} has been deleted")
+        await self._keep_routes()
+        # Without its route, a probe could leave the host.
+        self.resolver_answers = probes.has_address(self._settings) and await self._passes(probes.resolver_answers)
+        can_try_vip = has_vips and self._has_routes
+        self._vip_answers = not can_try_vip or await self._passes(probes.vip_answers)
+        if namespace and self.resolver_answers:
+            await self._look_from_containers(with_vip=can_try_vip and self._vip_answers)
+
+    async def _passes(self, probe: Callable[[NamesSettings], bool]) -> bool:
+        try:
+            return await asyncio.to_thread(probe, self._settings)
+        except OSError:
+            return False
+
+    async def _keep_routes(self) -> None:
+        if not probes.has_routes(self._settings):
+            if self._has_routes:
+                log.warning("restoring the routes to %s and %s", self._settings.address, self._settings.vip_network)
+            await self._repair()
+            await systemd_resolved.register(self._settings)  # it forgets a link that was deleted
+        self._has_routes = probes.has_routes(self._settings)
+
+    async def _look_from_containers(self, *, with_vip: bool) -> None:
+        reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, with_vip=with_vip)
+        if reach is ContainerReach.NOTHING:
+            await self._repair()
+            reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, with_vip=with_vip)
+        # Without a container nothing is learnt, and the next one must not get a resolver that it cannot reach.
+        if reach is not ContainerReach.UNKNOWN or self._containers is not ContainerReach.NOTHING:
+            self._containers = reach
+
+    async def _repair(self) -> None:
+        """The next probe shows whether it has worked."""
+        repair = await asyncio.create_subprocess_exec("timeout", str(_REPAIR_SECONDS), "sh", self._script, "repair")
+        await repair.wait()

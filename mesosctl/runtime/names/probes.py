@@ -1,0 +1,94 @@
+"""Goes the way of a task to the resolver and to a VIP, from this host and from containers. No app is contacted."""
+
+from __future__ import annotations
+
+import errno
+import itertools
+import socket
+from collections.abc import Callable
+from enum import Enum, auto
+from ipaddress import IPv4Network
+
+from mesosctl.runtime.names import messages, namespaces, routing
+from mesosctl.runtime.names.messages import ResponseCode
+from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.runtime.names.vips import probe_address
+
+_ATTEMPTS, _SECONDS = 3, 1.0
+"""A packet may be lost, or the host busy."""
+_CONTAINERS = 2
+_HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
+"""Errors in a container without a network, or with a firewall of its own."""
+
+
+class ContainerReach(Enum):
+    UNKNOWN = auto()
+    """No container with a network of its own is running."""
+    NOTHING = auto()
+    RESOLVER_ONLY = auto()
+    EVERYTHING = auto()
+
+
+def has_address(settings: NamesSettings) -> bool:
+    """Whether the resolver's address is one of this host."""
+    return not settings.namespace or routing.source_for(settings.address) == settings.address
+
+
+def has_routes(settings: NamesSettings) -> bool:
+    """Whether the VIPs are reached by our link, and their traffic would stay on the host if the link went down."""
+    if not settings.namespace:
+        return True
+    whole_network = IPv4Network(settings.vip_network).supernet()
+    is_guarded = any(route.rejects and route.network == whole_network for route in routing.read_table())
+    return is_guarded and routing.source_for(probe_address(settings)) == settings.address
+
+
+def resolver_answers(settings: NamesSettings) -> bool:
+    return _succeeds(_ask_resolver, settings)
+
+
+def vip_answers(settings: NamesSettings) -> bool:
+    """Only to be called while the host `has_routes`."""
+    return _succeeds(_ask_vip, settings)
+
+
+def reach_of_containers(settings: NamesSettings, *, with_vip: bool) -> ContainerReach:
+    """The best of a few, because a single one may be in a network that is closed on purpose."""
+
+    def probe() -> ContainerReach:
+        if not resolver_answers(settings):
+            return ContainerReach.NOTHING
+        if with_vip and not vip_answers(settings):
+            return ContainerReach.RESOLVER_ONLY
+        return ContainerReach.EVERYTHING
+
+    results = itertools.islice(namespaces.in_containers(probe), _CONTAINERS)
+    return max(results, key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
+
+
+def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
+    """Raises OSError if nothing can be sent from this network."""
+    for _ in range(_ATTEMPTS):
+        try:
+            if attempt(settings):
+                return True
+        except OSError as error:
+            if error.errno in _HAS_NO_NETWORK:
+                raise
+    return False
+
+
+def _ask_resolver(settings: NamesSettings) -> bool:
+    query = messages.address_query("mesos")
+    with socket.socket(type=socket.SOCK_DGRAM) as connection:
+        connection.settimeout(_SECONDS)
+        connection.connect((settings.address, settings.port))
+        connection.send(query.message)
+        reply = connection.recv(messages.LONGEST)
+    return query.is_answered_by(reply) and messages.header_of(reply).code == ResponseCode.NOERROR
+
+
+def _ask_vip(settings: NamesSettings) -> bool:
+    with socket.create_connection((probe_address(settings), settings.port), _SECONDS) as connection:
+        connection.sendall(b"GET / HTTP/1.0\r\n\r\n")
+        return connection.recv(64).startswith(b"HTTP/")

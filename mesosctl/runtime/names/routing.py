@@ -1,0 +1,50 @@
+"""Reads the host's routes. Nothing here sends a packet."""
+
+from __future__ import annotations
+
+import socket
+import sys
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import NamedTuple
+
+_RTF_GATEWAY, _RTF_REJECT = 0x0002, 0x0200
+
+
+class KernelRoute(NamedTuple):
+    device: str
+    network: IPv4Network
+    flags: int
+
+    @property
+    def rejects(self) -> bool:
+        return bool(self.flags & _RTF_REJECT)
+
+    @property
+    def is_direct(self) -> bool:
+        """The network is on the link."""
+        return self.network.prefixlen > 0 and not self.flags & (_RTF_GATEWAY | _RTF_REJECT)
+
+
+def read_table() -> list[KernelRoute]:
+    """The main table."""
+    routes = []
+    for line in Path("/proc/net/route").read_text(errors="replace").splitlines()[1:]:
+        device, destination, _gateway, flags, _references, _use, _metric, mask, *_ = line.split()
+        network = IPv4Network(f"{_address(destination)}/{int(mask, 16).bit_count()}", strict=False)
+        routes.append(KernelRoute(device, network, int(flags, 16)))
+    return routes
+
+
+def source_for(destination: str) -> str:
+    """The address from which this thread would send, after all rules and tables; "" if there is no route."""
+    with socket.socket(type=socket.SOCK_DGRAM) as connection:
+        try:
+            connection.connect((destination, 1))
+        except OSError:
+            return ""
+        return str(connection.getsockname()[0])
+
+
+def _address(hexadecimal: str) -> str:
+    return socket.inet_ntoa(int(hexadecimal, 16).to_bytes(4, sys.byteorder))
