@@ -53,7 +53,7 @@ class Impact:
     stages: Collection[str] | None = None
     """The stages that do so; None for all."""
     leaving: Collection[str] = ()
-    """The hosts that the plan gives up without a successor."""
+    """The hosts that the plan gives up. `applies` has their successors."""
     ends: Collection[str] = ()
     """The roles of which the plan says that no host will have them any more."""
     interrupted: Collection[str] = ()

@@ -61,7 +61,12 @@ APPS = (
     app("/api", secrets={"pw": {"source": "pw"}}, env={"DB": "db.marathon.l4lb.thisdcos.directory:5432"}),
     app("/files", container={"type": "MESOS", "volumes": [{"containerPath": "f", "hostPath": "/srv", "mode": "RW"}]}),
 )
-JOBS = ({"id": "dump", "run": {"cmd": "pg_dump -h db.marathon.mesos", "secrets": {"pw": {"source": "pw"}}}},)
+DUMP = {
+    "cmd": "pg_dump -h db.marathon.mesos",
+    "secrets": {"pw": {"source": "pw"}},
+    "placement": {"constraints": [{"attribute": "hostname", "operator": "LIKE", "value": "a1|192.0.2.4"}]},
+}
+JOBS = ({"id": "dump", "run": DUMP},)
 
 
 def answer(document):

@@ -1,7 +1,7 @@
 """Before an operation: which apps and jobs will lose something that they use.
 
-What the hosts provide is compared with what the plan leaves. Hosts and volumes are not here: the operations that take
-them away name their apps themselves, in `Impact.interrupted`.
+What the hosts provide is compared with what the plan leaves. Running tasks and volumes are not here: the operations
+that end them name their apps themselves, in `Impact.interrupted`.
 """
 
 from __future__ import annotations
@@ -13,22 +13,26 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
+from mesosctl import marathon_model
 from mesosctl.facts import Facts
 from mesosctl.marathon_model.answers.serving import UrlState
-from mesosctl.model import Cluster, Role
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
+from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import task_user
+from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.text import host_list
 
 LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
-LOST_OWNER, LOST_AUTHORITY = "lost-owner", "lost-authority"
+LOST_HOST, LOST_OWNER, LOST_AUTHORITY = "lost-host", "lost-owner", "lost-authority"
 
 _NAME_IN_USE = re.compile(r'\.mesos(?![\w-]|\.\w)|\.thisdcos\.directory|"VIP_?\d+":')
 _UNRELATED = ("id", "tasks", "diagnosis", "constraints")
@@ -104,10 +108,14 @@ _NO_INGRESS = Withdrawal(
 def withdrawals(context: Context, impact: Impact) -> list[Withdrawal]:
     """What the plan takes away, as far as the survey shows."""
     selected = [context.facts[host.name] for host in context.limit.hosts if host.name in context.facts]
-    taken = [*_announced(context.cluster, impact), *_authority(context.cluster, impact)]
+    taken = [
+        *_announced(impact.applies or context.cluster, impact),
+        *_leaving_agents(context.cluster, impact),
+        *_authority(context.cluster, impact),
+    ]
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
-            taken += [*_secrets(cluster, selected), *_account(cluster, selected)]
+            taken += [*_secrets(cluster, selected), *_account(cluster, selected), *_former_agents(context, cluster)]
         if impact.includes(NAMES.stage):
             taken += _names(cluster, selected)
         if impact.includes(INGRESS.stage):
@@ -185,6 +193,53 @@ def _writes_to_host_as_default_user(definition: Json) -> bool:
         (volume.get("hostPath") or volume.get("host") or "").startswith("/") and volume.get("mode") != "RO"
         for volume in volumes
     )
+
+
+def _leaving_agents(cluster: Cluster, impact: Impact) -> Iterator[Withdrawal]:
+    if leaving := [host for host in cluster.with_role(Role.AGENT) if host.name in impact.leaving]:
+        yield replace(_without_agents(impact.applies or cluster, leaving), is_announced=True)
+
+
+def _former_agents(context: Context, cluster: Cluster) -> Iterator[Withdrawal]:
+    surveyed = (host for host in context.limit.hosts if host.name in context.facts)
+    if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
+        yield _without_agents(cluster, former)
+
+
+def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
+    names = [host.name for host in hosts]
+    gone = [agent_hostname(cluster, host) for host in hosts]
+    staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
+
+    def is_pinned(dependent: Dependent) -> bool:
+        constraints = list(_constraints_on_hostname(dependent.definition))
+
+        def fits(hostname: str) -> bool:
+            return all(marathon_model.allows(constraint, hostname, []) for constraint in constraints)
+
+        try:
+            return bool(constraints) and any(map(fits, gone)) and not any(map(fits, staying))
+        except (re.error, ValueError):
+            return False  # Apache's Marathon accepts Java's regular expressions
+
+    return Withdrawal(
+        id=LOST_HOST,
+        what=f"{host_list(names, 60)} will run no more tasks, and the constraints of these allow no other agent",
+        fix="keep the role agent, or change these constraints first",
+        concerns=is_pinned,
+    )
+
+
+def _constraints_on_hostname(definition: Json) -> Iterator[marathon_model.Constraint]:
+    """Apps, pods and jobs each have their own form."""
+    of_pod = definition.get("scheduling", {}).get("placement", {}).get("constraints", ())
+    of_job = definition.get("placement", {}).get("constraints", ())
+    written = (
+        *definition.get("constraints", ()),
+        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
+        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
+    )
+    return (marathon_model.Constraint(*words) for words in written if words[0] in ("hostname", "@hostname"))
 
 
 def _names(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
