@@ -26,6 +26,7 @@ VARIABLES = {
         "LOST_SECRETS",
         "LOST_NAMES",
         "LOST_URLS",
+        "LOST_HOST",
         "LOST_OWNER",
         "LOST_AUTHORITY",
         "FOREIGN_IDS",
