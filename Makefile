@@ -39,7 +39,7 @@ test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the
 	$(PYTEST) -n 3 -m 'browser and not slow' tests/integration
 
 test-slow: system compiled  ## Everything else: matrices, Molecule, the benchmarks' code, hosts with their own kernel
-	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry rpm user-mode-linux
+	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux
 	$(PYTEST) -n 2 -m slow
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
