@@ -52,6 +52,8 @@ Judge = Callable[[SshEndpoint, Stored, HostKey], None]
 
 PATIENCE = (0.01, 0.03, 0.1, 0.3)
 """Waits between attempts to open a session, before another connection is used."""
+BATCH, BATCH_SECONDS = 2**19, 0.002
+"""A download waits briefly for this many bytes, because waking its thread for each packet costs more than the data."""
 NO_ALIASES = SSHConfig()
 """Replaces ~/.ssh/config for Fabric, because `Endpoints` has already applied it."""
 
@@ -302,6 +304,9 @@ class SshConnection:
             session = self._start(f"{greeting.command}; {script}", greeting.feed, math.inf, is_bulk=True)
             session.end_input()
             while session.wait():
+                if sum(map(len, arrived)) < BATCH:
+                    time.sleep(BATCH_SECONDS)
+                    session.pump()
                 while arrived:
                     yield arrived.popleft()
                 session.excuse_silence()
