@@ -162,7 +162,7 @@ def _omissions(found: Contents, *, is_bundled: bool) -> Iterator[str]:
 
 def _described(volume: SavedVolume) -> str:
     size = "" if volume.used_bytes is None else f" ({byte_size(volume.used_bytes)})"
-    return f"the volume {volume.path} of {volume.app}{size}"
+    return f"{volume.app}: volume {volume.path}{size}"
 
 
 @click.command(short_help="Restore the apps, settings and volumes of a backup.")
@@ -223,9 +223,10 @@ def restore(
         _note(plan)
         if plan.resumed:
             click.echo("This will continue a restore that was interrupted.")
-        lines = [*_volume_fates(found.volumes, plan, replaced)]
-        if not plan.only_fills:
-            lines = [*_held(data), *lines, *_plan(data, plan)]
+        if plan.only_fills:
+            lines = [*_volume_fates(plan.filled, plan, replaced)]
+        else:
+            lines = [*_held(data), *_volume_fates(found.volumes, plan, replaced), *_plan(data, plan)]
         show(f"From {file}, made on {found.when} by {found.by}, into {session.cluster.name}:", lines)
 
     saved = None
@@ -294,10 +295,8 @@ def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
         yield f"of these, {some(kept, 'in all')} already exist and will be left unchanged"
     if plan.lost:
         yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
-    yield (
-        f"{trees.tasks(data).total()} tasks were running; any that are still running on this cluster's agents will "
-        "be kept"
-    )
+    running = plural(trees.tasks(data).total(), "running task")
+    yield f"{running}; any that are still running on this cluster's agents will be kept"
     yield from loss_lines(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")

@@ -102,10 +102,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         users = VolumeUsers.ask(context, measured_holdings(context))
         on_agents = {volume.id: volume for volume in users.volumes()}
         to_save, saved = [], []
-        for its_volumes in _by_instance([volume for volume in owned if is_selected(volume.app, self.selection)]):
-            instance = self._instance([_located(volume, on_agents) for volume in its_volumes], users)
+        for siblings in _by_instance([volume for volume in owned if is_selected(volume.app, self.selection)]):
+            instance = self._instance([_located(volume, on_agents) for volume in siblings], users)
             to_save.append(instance)
-            saved += [_saved(volume, on_agents[volume.id], instance.is_live) for volume in its_volumes]
+            saved += [_saved(volume, on_agents[volume.id], instance.is_live) for volume in siblings]
         owned_ids = {volume.id for volume in owned}
         interrupts = any(instance.stopped and not instance.stopped.stopped for instance in to_save)
         return BackupPlan(
@@ -126,7 +126,7 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
             for instance in plan.instances:
                 with pauses.stopped(instance.stopped, instance.volumes):
                     for volume in instance.volumes:
-                        context.events.say(f"Saving the volume {volume.container_path} of {volume.app}")
+                        context.events.say(f"Saving {volume.app}: volume {volume.container_path} on {volume.host}")
                         with (
                             closing(read_volume(context, volume, is_live=instance.is_live)) as chunks,
                             self.meter(volume.app, volume.used_bytes) as on_progress,
@@ -147,7 +147,7 @@ def _located(volume: OwnedVolume, on_agents: dict[str, StoredVolume]) -> StoredV
     """A nightly run must not replace a complete backup by one that silently lacks a database."""
     if volume.id not in on_agents:
         raise RefusedError(
-            f"no agent reports the volume {volume.path} of {volume.app}",
+            f"no agent reports a volume of {volume.app}",
             where=volume.host,
             fix="mesosctl doctor says why. To save the other volumes, name their apps with --volume",
         )
@@ -211,7 +211,7 @@ class SavedData:
             if saved.instance != instance.id:
                 continue
             volume, size = await_volume(context, ids[saved.path]), self.streams.size(number)
-            context.events.say(f"Filling the volume {saved.path} of {saved.app} on {volume.host}")
+            context.events.say(f"Filling {saved.app}: volume {saved.path} on {volume.host}")
             with closing(self.streams.read(number)) as chunks, self.meter(saved.app, size) as on_progress:
                 fill_volume(context, volume, counted(chunks, on_progress), is_trusted=True, size=size)
 

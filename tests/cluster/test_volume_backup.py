@@ -1,0 +1,88 @@
+"""Volumes in backups, on a secured cluster of two hosts. The tests run in this order; `pytest -s` shows the screens."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.lab import ImageKind
+from tests.cluster.conftest import eventually
+from tests.cluster.labs import initialized
+from tests.cluster.workload import DATABASE
+
+pytestmark = pytest.mark.slow
+
+ROLES = {"h1": "zookeeper master marathon agent", "h2": "agent"}
+PINNED = {**DATABASE, "id": "/pinned", "constraints": [["hostname", "IS", "h2"]]}
+PAIR = {**DATABASE, "id": "/pair", "instances": 2, "constraints": []}
+
+
+@pytest.fixture(scope="module")
+def cluster(make_lab, tmp_path_factory):
+    inventory = tmp_path_factory.mktemp("volumes") / "inventory.yaml"
+    cluster = initialized(make_lab("volumes", 2, ImageKind.BAKED), ROLES, inventory)
+    cluster.mesosctl("bootstrap", "--yes")
+    cluster.mesosctl("start-cluster")
+    for app in (PINNED, PAIR):
+        inventory.with_name("app.json").write_text(json.dumps(app))
+        cluster.mesosctl("app", "run", str(inventory.with_name("app.json")), "--stable", "0")
+    inventory.with_name("passphrase").write_text("correct horse")
+    return cluster
+
+
+def with_file(cluster, command, *options, file="cluster.backup", expect=ExitCode.OK):
+    folder = cluster.inventory.parent
+    passphrase = ("--passphrase", f"file:{folder / 'passphrase'}")
+    done = cluster.mesosctl(command, str(folder / file), *passphrase, "--yes", *options, expect=expect)
+    print(f"$ mesosctl {command} {' '.join(options)}\n{done.stdout}{done.stderr}")
+    return done.stdout + done.stderr
+
+
+def on_volumes(cluster, script):
+    """The output of a script in each live volume, with its app."""
+    volumes = [volume for volume in cluster.report("volume", "list")["volumes"] if volume["state"] == "live"]
+    return sorted(
+        (volume["app"], cluster.sh(volume["host"], f"cd '{volume['path']}' && {script}")) for volume in volumes
+    )
+
+
+def test_a_backup_names_the_volumes_that_it_leaves_out(cluster):
+    on_volumes(cluster, "echo saved >rows")
+    assert "not the volumes of /pair, /pinned" in with_file(cluster, "backup")
+    assert "not the volumes of /pair:" in with_file(cluster, "backup", "--volume", "pinned", "--no-stop")
+    assert "not the volumes" not in with_file(cluster, "backup", "--volumes")
+    assert {starts for _, starts in on_volumes(cluster, "wc -l <starts")} == {"2\n"}
+
+
+def test_a_restore_replaces_only_the_live_volumes_that_it_is_asked_to(cluster):
+    on_volumes(cluster, "echo newer >rows")
+    with_file(cluster, "restore", "--replace-volume", "/pinned")
+    assert on_volumes(cluster, "cat rows") == [("/pair", "newer\n"), ("/pair", "newer\n"), ("/pinned", "saved\n")]
+    (entry,) = (volume for volume in cluster.report("volume", "list")["volumes"] if volume["state"] == "trashed")
+    assert cluster.sh("h2", f"cat {entry['path']}/rows") == "newer\n"
+
+
+def test_a_restore_brings_back_no_drain(cluster):
+    cluster.mesosctl("drain", "h2", "--yes")
+    with_file(cluster, "backup", file="drained.backup")
+    cluster.mesosctl("undrain", "h2")
+    eventually(lambda: all(volume["used_by"] for volume in cluster.report("volume", "list", "/pair")["volumes"]))
+    with_file(cluster, "restore", file="drained.backup")
+    assert "drained" not in cluster.status_text()
+    eventually(lambda: any(volume["used_by"] for volume in cluster.report("volume", "list", "/pinned")["volumes"]))
+
+
+def test_volumes_of_a_lost_host_are_filled_elsewhere_once_their_app_may_run_there(cluster):
+    cluster.lab.stop("h2")
+    cluster.mesosctl("remove", "h2", "--force", "--yes")
+    cluster.mesosctl("app", "destroy", "/pair", "--yes")
+    eventually(lambda: not on_volumes(cluster, "true"))
+    assert "/pinned: no agent can take" in with_file(cluster, "restore", expect=ExitCode.FAILED)
+    assert "was interrupted" in with_file(cluster, "backup", expect=ExitCode.REFUSED)
+    print(cluster.mesosctl("app", "update", "/pinned", "constraints=[]", "--no-wait").stdout)
+    with_file(cluster, "restore")
+    assert [rows for _, rows in on_volumes(cluster, "cat rows")] == ["saved\n"] * 3
+    assert {starts for _, starts in on_volumes(cluster, "wc -l <starts")} == {"2\n"}
+    assert "will be filled" not in with_file(cluster, "restore", "--accept", "lost-apps", "--dry-run", expect=2)
