@@ -71,7 +71,9 @@ def open_shop(cluster, desk):
     print(f"{cluster.lab.image} hosts: the shop's first HTTPS answer after {len(typed)} commands and {seconds:.0f} s")
     assert len(typed) <= 8
 
-    desk.type("mesosctl app restart /shop/db")  # the order must outlast the task
+    # The order must outlast its task, and the volume's way through a file.
+    desk.type("mesosctl volume export /shop/db db.tar --yes")
+    desk.type("mesosctl volume import /shop/db db.tar --yes")
     desk.follow(SHOP, "Dump the database every night")
     assert "teapot" in dumps(cluster)
 
@@ -120,7 +122,7 @@ def test_a_shop_on_bare_hosts_keeps_serving_through_releases_and_reboots(cluster
     print(f"{len(refused)} of {len(customers.orders)} orders, within {refused[-1].at - refused[0].at:.0f} s")
     assert failed(customers.visits) == []
     assert {(order.status, order.text) for order in refused} == {(503, "The database is unavailable.\n")}
-    (volume,) = cluster.report("volume", "list")["volumes"]
+    (volume,) = (volume for volume in cluster.report("volume", "list")["volumes"] if volume["state"] == "live")
     assert [host for host in HOSTS if refused[0].at <= boots[host] + 1 <= refused[-1].at] == [volume["host"]]
     committed = {order.path.removeprefix("/orders/") for order in customers.orders if order.status == 200}
     assert committed | {"teapot"} <= set(customers.ask("GET", "/orders").text.split())
