@@ -43,7 +43,7 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
         "app": ("app:app", "Run, show, change and remove apps on Marathon."),
         "secret": ("secret:secret", "Set, list and remove the secrets of apps."),
         "job": ("job:job", "Run commands once or on a schedule, and show their results."),
-        "volume": ("volume:volume", "List persistent volumes, and restore or purge destroyed ones."),
+        "volume": ("volume:volume", "List, export and import persistent volumes, and restore destroyed ones."),
     },
     "Find out what is wrong": {
         "status": ("status:status", "Show each host's services, ZooKeeper's quorum, the leading master and Marathon."),
@@ -80,7 +80,7 @@ GROUPS: dict[str, dict[str, tuple[str, str]]] = {
     },
     "Back up and recover": {
         "backup": ("backup:backup", "Save the cluster's data, keys and inventory in one encrypted file."),
-        "restore": ("backup:restore", "Restore the apps and settings of a backup."),
+        "restore": ("backup:restore", "Restore the apps, settings and volumes of a backup."),
         "recover": ("recover:recover", "Get a cluster back after a disaster."),
         "state": ("state:state", "Move the inventory, keys and known hosts to another control machine."),
         "unlock": ("unlock:unlock", "Release the locks that a killed run has left on the hosts."),
