@@ -169,7 +169,11 @@ class CommandSession:
         *,
         is_bulk: bool = False,
     ) -> None:
-        """`on_output` gets the pieces of standard output; `deadline` is a reading of time.monotonic()."""
+        """`on_output` gets the pieces of standard output; `deadline` is a reading of time.monotonic().
+
+        The output of a session that `is_bulk` is large, and counts only if it arrives in full.
+        """
+        self._is_bulk = is_bulk
         self.on_output = on_output
         self.deadline = deadline
         self._protocol = protocol
@@ -178,7 +182,7 @@ class CommandSession:
         self._resumed = 0.0
         try:
             with _named():
-                self._channel: Channel = self._open(self._patience(STALL), is_bulk)
+                self._channel: Channel = self._open(self._patience(STALL))
         except ConnectionLost:
             if time.monotonic() >= deadline:
                 raise DeadlineExceeded from None
@@ -189,9 +193,9 @@ class CommandSession:
         with _named():
             protocol.execute(self._channel, command)
 
-    def _open(self, patience: float, is_bulk: bool) -> Channel:
+    def _open(self, patience: float) -> Channel:
         try:
-            if is_bulk:
+            if self._is_bulk:
                 return self._protocol.open_session(BULK_WINDOW, BULK_PACKET, timeout=patience)
             return self._protocol.open_session(timeout=patience)
         except ChannelException as error:
@@ -264,7 +268,7 @@ class CommandSession:
         silence_after_exit = 0.0
         while not self._changed.wait(self._patience(SLICE)):
             self._check_alive()
-            if channel.exit_status_ready():
+            if channel.exit_status_ready() and not self._is_bulk:
                 if silence_after_exit >= AFTER_EXIT:
                     return False
                 silence_after_exit += SLICE
@@ -279,6 +283,8 @@ class CommandSession:
         while not self._channel.status_event.wait(self._patience(SLICE)):
             self._check_alive()
         self.pump()
+        if self._is_bulk and not self._channel.eof_received:  # sshd sends the exit status ahead of buffered output
+            raise ConnectionLost("the host closed it")
         if self._channel.exit_status == -1:
             # Paramiko closes the channels of a broken connection a moment before it reports the break.
             self._protocol.join(SLICE)
