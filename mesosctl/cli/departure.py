@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from dataclasses import asdict
 from typing import Any, TypeVar
 
@@ -11,15 +11,15 @@ import click
 from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
-from mesosctl.cli.holdings import deletion_lines, holdings_document, task_lines
+from mesosctl.cli.holdings import holdings_document, task_lines
 from mesosctl.cli.session import Session, exit_code
+from mesosctl.cli.volume_moves import volume_lines, volumes_document
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
 from mesosctl.operations.agent_logins import Revoked, revoked_with
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.drain import TIMEOUT
 from mesosctl.operations.remove import Departure, FinishDeparture
-from mesosctl.text import printable
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -39,10 +39,16 @@ def departure_options(host: str) -> Callable[[Function], Function]:
     force = click.option(
         "--force",
         is_flag=True,
-        help=f"{host} is permanently lost: do not connect to it, and replace its tasks immediately.",
+        help=f"{host} is permanently lost: do not connect to it, replace its tasks immediately, and give up its "
+        "volumes.",
+    )
+    delete_volumes = click.option(
+        "--delete-volumes",
+        is_flag=True,
+        help=f"Delete the persistent volumes of {host} instead of moving them. Their apps start with empty ones.",
     )
     return lambda function: force(
-        dry_run_option(yes_option(timeout_option(host_options(connection_options(function)))))
+        delete_volumes(dry_run_option(yes_option(timeout_option(host_options(connection_options(function))))))
     )
 
 
@@ -58,10 +64,10 @@ def runs_document(plan: Moves | None) -> list[dict[str, str]]:
     return [run._asdict() for run in plan.runs] if plan else []
 
 
-def show_moves(plan: Moves) -> None:
-    """Print what will move, and what will be killed."""
+def show_moves(plan: Moves, except_for: Collection[str] = ()) -> None:
+    """Print what will move, and what will be killed. Other lines tell of the apps in `except_for`."""
     killed = click.style("will be killed", fg="red")
-    for move in plan.moves:
+    for move in (move for move in plan.moves if move.app not in except_for):
         if move.replaced:
             click.echo(f"  {move.app}: {_share(len(move.replaced), move)} will be replaced elsewhere first")
         if move.killed:
@@ -94,18 +100,14 @@ def show_departure(plan: Departure, session: Session) -> None:
     outcome.note(zookeeper_members=list(plan.zookeeper_members))
     note_moves(plan.moves)
     if plan.moves:
-        show_moves(plan.moves)
+        show_moves(plan.moves, except_for=plan.volumes.moved_apps)
     elif host.has(Role.AGENT) and not plan.force:
         click.echo(f"  the agent of {name} is not registered: any tasks still running there will be killed")
-    elif host.has(Role.AGENT):
+    elif host.has(Role.AGENT) and not plan.volumes.is_known:
         click.echo(f"  persistent volumes on {name} will be given up: their apps will start with empty ones elsewhere")
-    outcome.note(**holdings_document(plan.holdings))
-    for line in (*task_lines(plan.unplanned_tasks), *deletion_lines(plan.holdings)):
+    outcome.note(**holdings_document(plan.holdings), **volumes_document(plan.volumes))
+    for line in (*task_lines(plan.unplanned_tasks), *volume_lines(plan)):
         click.echo(line)
-    for app in plan.stranded_apps:
-        click.echo(f"  {printable(app)} will keep waiting for its volume on {name}, instead of starting elsewhere")
-    if plan.stranded_apps:
-        click.echo("    to start with empty volumes, destroy such an app and run it again")
     if host.has(Role.ZOOKEEPER):
         click.echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
     if host.has(Role.INGRESS):

@@ -8,6 +8,7 @@ from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.connection import host_session
 from mesosctl.cli.departure import departure_options, finish_departure, show_departed, show_departure
+from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Role
@@ -20,18 +21,26 @@ from mesosctl.operations.replace import Replace, Succession
 @click.argument("host")
 @departure_options("HOST")
 def remove(
-    host: str, force: bool, dry_run: bool, yes: bool, timeout: float, options: RunOptions, connection: ClusterConnection
+    host: str,
+    force: bool,
+    delete_volumes: bool,
+    dry_run: bool,
+    yes: bool,
+    timeout: float,
+    options: RunOptions,
+    connection: ClusterConnection,
 ) -> ExitCode:
     """Take HOST out of the cluster permanently.
 
-    Replacements of its tasks start first, as with `drain`. Its ZooKeeper server leaves the ensemble, and everything
-    that mesosctl installed is removed, with all data and logs. Finally the host is deleted from the inventory. Lists
-    all this and asks first. If it is interrupted, run it again.
+    Apps with persistent volumes move to other agents with their data. Replacements of the other tasks start first, as
+    with `drain`. Its ZooKeeper server leaves the ensemble, and everything that mesosctl installed is removed, with all
+    data and logs. Finally the host is deleted from the inventory. Lists all this and asks first. If it is interrupted,
+    run it again.
     """
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
-    operation = Remove(host_named(session.cluster, host), force, timeout)
+    operation = Remove(host_named(session.cluster, host), force, timeout, delete_volumes, meter)
     outcome.note(cluster=session.cluster.name, host=host)
     session.perform(operation, yes=yes, dry_run=dry_run, show=lambda plan: show_departure(plan, session))
     if dry_run:
@@ -49,6 +58,7 @@ def replace(
     old: str,
     new: str,
     force: bool,
+    delete_volumes: bool,
     dry_run: bool,
     yes: bool,
     timeout: float,
@@ -77,7 +87,8 @@ def replace(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
-    operation = Replace(session.cluster, old, new, force=force, timeout=timeout)
+    removal = Remove(host_named(session.cluster, old), force, timeout, delete_volumes, meter)
+    operation = Replace(session.cluster, removal, new)
     outcome.note(cluster=session.cluster.name, host=old)
     done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)
     if dry_run:

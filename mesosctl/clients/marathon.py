@@ -222,6 +222,10 @@ class MarathonClient:
         """Kill tasks. They are replaced, or with `scale` their apps have fewer instances from then on."""
         self._ask("POST", "/v2/tasks/delete", {"ids": list(tasks)}, _query({"scale": scale, "force": force}))
 
+    def wipe(self, ids: Sequence[str]) -> None:
+        """Kill tasks or instances, and give up their volumes. New instances replace them."""
+        self._ask("POST", "/v2/tasks/delete", {"ids": list(ids)}, {"wipe": "true"})
+
     def create_pod(self, definition: Spec, *, force: bool = False) -> Deployment:
         """Raises Exists."""
         return self._change("POST", "/v2/pods", definition, {"force": force})

@@ -20,8 +20,6 @@ Answer = TypeVar("Answer")
 
 LEASE_SECONDS = 60.0
 """A hold ends this long after its client was killed."""
-ELECTION_SECONDS = 60.0
-"""How long a step is repeated while no Marathon leads."""
 UNCHECKED_SECONDS = 5.0
 """How long a task without health checks must keep running to count as healthy."""
 POLL_SECONDS = 0.25
@@ -37,9 +35,13 @@ class ResidentTimeout(MesosctlError):
 
 
 class Residents:
-    """Instances are named by their ids. `timeout` is in seconds, for each wait. Methods raise MesosctlError."""
+    """Instances are named by their ids. Methods raise MesosctlError.
 
-    def __init__(self, marathon: MarathonClient, timeout: float = 600.0) -> None:
+    `timeout` is in seconds, for each wait. For `patience` seconds a step is repeated while no Marathon leads.
+    """
+
+    def __init__(self, marathon: MarathonClient, timeout: float = 600.0, *, patience: float = 60.0) -> None:
+        self._patience = patience
         self._marathon = marathon
         self._timeout = timeout
 
@@ -91,7 +93,7 @@ class Residents:
                 yield resident
         except BaseException:
             with suppress(MesosctlError):  # the lease will end it
-                self._marathon.request("POST", _step_path(instance, "release"), {"reason": reason})
+                Residents(self._marathon, patience=0).release(instance, reason)
             raise
         self.release(instance, reason)
 
@@ -172,28 +174,28 @@ class Residents:
             time.sleep(POLL_SECONDS)
 
     def _get(self, instance: str) -> Resident:
-        resident = next((resident for resident in _despite_elections(self.list) if resident.id == instance), None)
+        residents = self._despite_elections(self.list)
+        resident = next((resident for resident in residents if resident.id == instance), None)
         if resident is None:
             raise NotFound(f"the instance {instance} was removed meanwhile", fix="run this again")
         return resident
 
     def _step(self, instance: str, name: str, call: dict[str, Any]) -> None:
         try:
-            _despite_elections(lambda: self._marathon.request("POST", _step_path(instance, name), call))
+            self._despite_elections(lambda: self._marathon.request("POST", _step_path(instance, name), call))
         except Exists as conflict:
             raise MarathonError(conflict.what, where=conflict.where, fix="run this again once that is over") from None
 
-
-def _despite_elections(request: Callable[[], Answer]) -> Answer:
-    """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
-    deadline = time.monotonic() + ELECTION_SECONDS
-    while True:
-        try:
-            return request()
-        except (TransportError, Unavailable):
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(POLL_SECONDS)
+    def _despite_elections(self, request: Callable[[], Answer]) -> Answer:
+        """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
+        deadline = time.monotonic() + self._patience
+        while True:
+            try:
+                return request()
+            except (TransportError, Unavailable):
+                if time.monotonic() >= deadline:
+                    raise
+                time.sleep(POLL_SECONDS)
 
 
 def _is_stopped(resident: Resident) -> bool:

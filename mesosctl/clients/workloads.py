@@ -14,6 +14,7 @@ from mesosctl.marathon_model.answers.status import AppAnswer, AppTask, PodAnswer
 
 _ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
 """States of tasks, and of a pod's instances, that no longer serve."""
+LOCAL_VOLUMES = "it has local volumes"
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +49,17 @@ class Workload:
     """What deployments do to it at the moment, such as `ScaleApplication`; `Wait` if a later step concerns it."""
     pod: Spec | None = None
     """The definition of a pod, which can only be changed as a whole."""
+    volume_sizes: tuple[float, ...] = ()
+    """Of the persistent volumes of one instance, in MB."""
+
+    @property
+    def is_resident(self) -> bool:
+        return self.pinned == LOCAL_VOLUMES
+
+    @property
+    def reserves(self) -> Mapping[str, float]:
+        """What one instance needs, with its volumes."""
+        return {**self.needs, "disk": self.needs.get("disk", 0) + sum(self.volume_sizes)}
 
     def on(self, agent: Agent) -> list[Replica]:
         return [each for each in self.replicas if each.is_on(agent) and not each.ending]
@@ -113,7 +125,7 @@ def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
     volumes = (app.get("container") or {}).get("volumes") or ()
     pinned = ""
     if app.get("residency") or any(volume.get("persistent") for volume in volumes):
-        pinned = "it has local volumes"
+        pinned = LOCAL_VOLUMES
     elif any(volume.get("external") for volume in volumes):
         pinned = "only one instance can use its external volume"
     elif (app.get("labels") or {}).get(SINGLE_INSTANCE) == "true":
@@ -126,12 +138,14 @@ def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
         needs={name: app.get(name) or 0 for name in SCALARS},
         pinned=pinned,
         actions=actions,
+        volume_sizes=_volume_sizes(volumes),
     )
 
 
 def _pod(pod: Spec, status: PodAnswer, actions: tuple[str, ...]) -> Workload:
     constraints = pod.get("scheduling", {}).get("placement", {}).get("constraints", ())
     parts = [pod.get("executorResources", {}), *(container["resources"] for container in pod["containers"])]
+    volume_sizes = _volume_sizes(pod.get("volumes", ()))
 
     def replica(instance: PodInstanceState) -> Replica:
         ready, ending = instance.status == "STABLE", instance.status in _ENDING
@@ -143,7 +157,12 @@ def _pod(pod: Spec, status: PodAnswer, actions: tuple[str, ...]) -> Workload:
         replicas=tuple(replica(instance) for instance in status.instances if instance.agent_hostname),
         constraints=tuple(Constraint(each["fieldName"], each["operator"], each.get("value")) for each in constraints),
         needs={name: sum(part.get(name, 0) for part in parts) for name in SCALARS},
-        pinned="it has local volumes" if any(volume.get("persistent") for volume in pod.get("volumes", ())) else "",
+        pinned=LOCAL_VOLUMES if volume_sizes else "",
         actions=actions,
         pod=pod,
+        volume_sizes=volume_sizes,
     )
+
+
+def _volume_sizes(volumes: Sequence[Spec]) -> tuple[float, ...]:
+    return tuple(volume["persistent"].get("size", 0) for volume in volumes if volume.get("persistent"))

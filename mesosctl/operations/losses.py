@@ -27,7 +27,7 @@ from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.text import host_list, plural
 
 LOST_VOLUMES = "lost-volumes"
-COPY_FIRST = "copy the data that you need from the volumes first: backups do not include them"
+COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"
 END_SECONDS = 90
 """How long the tasks may take to end."""
 OFFER_SECONDS = 15

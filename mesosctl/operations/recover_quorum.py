@@ -21,7 +21,7 @@ from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import losses, remove, services
+from mesosctl.operations import losses, remove, services, volume_moves
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan
@@ -152,6 +152,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         run_steps(after, [step for step in start if step.stage.name not in BEFORE_MARATHON], AGAIN)
         for host in plan.lost:
             remove.cancel_drain(after, host)
+            remove.give_up_or_warn(after, host, volume_moves.hostnames(context.cluster, host))
         losses.end_former_marathons(after, plan.losses.former_marathons)
         if after.cluster.keys.operator_public:  # without it, the next bootstrap updates the hosts' SSH files
             run_steps(after, [_step("access")], AGAIN)

@@ -1,14 +1,14 @@
 """`remove`: takes a host out of the cluster for good.
 
-The steps: move its tasks, let its ZooKeeper server leave the ensemble, undo everything on it, take it out of the
-inventory, and tell the other hosts. Each can be repeated, so the operation continues after an interruption.
+The steps: move its volumes and its tasks, let its ZooKeeper server leave the ensemble, undo everything on it, take it
+out of the inventory, and tell the other hosts. Each can be repeated, so the operation continues after an interruption.
 """
 
 from __future__ import annotations
 
 import socket
-from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from mesosctl.clients.trash import Holdings
@@ -17,14 +17,16 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import reset, workflow
+from mesosctl.operations import reset, volume_moves, workflow
 from mesosctl.operations.apps.drain_plan import Moves
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.apps.volume_plan import VolumePlan
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
 from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.preconditions import quorum_without
+from mesosctl.operations.volume_data import Meter, unmetered
 from mesosctl.private_files import state_folder
 from mesosctl.resources.program import APPLY, PLAN, Mode
 
@@ -44,6 +46,9 @@ class Departure(Plan):
     """None if the host has no agent that a master knows."""
     holdings: Sequence[Holdings] = ()
     """What its agent holds; empty if it is not contacted."""
+    volumes: VolumePlan = field(default_factory=VolumePlan)
+    moves_volumes: bool = False
+    """False if all volumes are given up: the host is lost, or the operator wants them deleted."""
 
     @property
     def unplanned_tasks(self) -> list[Task]:
@@ -54,9 +59,11 @@ class Departure(Plan):
         return [task for task in tasks if task.app not in apps and task.framework not in frameworks]
 
     @property
-    def stranded_apps(self) -> list[str]:
-        """Apps with a live volume on the host. Marathon waits for it, because the agent is not marked as gone."""
-        return sorted({volume.app for agent in self.holdings for volume in agent.volumes if volume.app})
+    def interrupted(self) -> set[str]:
+        """The apps and pods that lose instances without a replacement. Those that move with their data must return."""
+        killed = self.moves.killed if self.moves else set()
+        unplanned = {task.app for task in self.unplanned_tasks}
+        return (killed | unplanned | self.volumes.lost_apps) - self.volumes.moved_apps
 
 
 @dataclass
@@ -64,6 +71,8 @@ class Remove(Operation[Departure, Outcome]):
     host: Host
     force: bool = False
     timeout: float = TIMEOUT
+    delete_volumes: bool = False
+    meter: Meter = unmetered
     action = "remove"
 
     def hosts(self, context: Context) -> Sequence[Host]:
@@ -76,10 +85,13 @@ class Remove(Operation[Departure, Outcome]):
         return [quorum_without(self.host.name)]
 
     def plan(self, context: Context) -> Departure:
-        return departure(context, self.host, force=self.force)
+        return departure(context, self.host, force=self.force, delete_volumes=self.delete_volumes)
+
+    def impact(self, plan: Departure, context: Context) -> Impact:
+        return Impact(applies=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)
 
     def apply(self, plan: Departure, context: Context) -> Outcome:
-        depart(context, plan, self.timeout)
+        depart(context, plan, self.timeout, self.meter)
         return Outcome()
 
 
@@ -103,7 +115,13 @@ class FinishDeparture(Operation[Plan, Outcome]):
 
 
 def departure(
-    context: Context, host: Host, *, force: bool = False, inventory: bytes | None = None, successor: str = ""
+    context: Context,
+    host: Host,
+    *,
+    force: bool = False,
+    delete_volumes: bool = False,
+    inventory: bytes | None = None,
+    successor: str = "",
 ) -> Departure:
     """What has to happen for a host to leave. Raises RefusedError if it cannot.
 
@@ -128,6 +146,11 @@ def departure(
         expect(report, f"if {host.name} is permanently lost, add --force")
         if host.has(Role.AGENT):
             plan = _with_agent(plan, alone, successor)
+    if force or delete_volumes:
+        plan = replace(plan, volumes=volume_moves.plan_giving_up(context, host))
+    elif host.has(Role.AGENT):
+        volumes = volume_moves.plan_moves(context, host, plan.holdings, successor)
+        plan = replace(plan, volumes=volumes, moves_volumes=volumes.is_known)
     after.execute(workflow.steps_for(after.limit), PLAN)  # the safety checks may refuse
     return plan
 
@@ -151,19 +174,61 @@ def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
         return replace(plan, moves=drain.plan(successor))
 
 
-def depart(context: Context, plan: Departure, timeout: float) -> None:
-    """Move the host's tasks, undo everything on it, and remove it from the inventory and the other hosts' files."""
+def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> None:
+    """Empty the host's agent, undo everything on it, and remove it from the inventory and the other hosts' files."""
     host = plan.host
     if plan.force:
-        mark_gone(context, host)
-    else:
-        if plan.moves:
-            move_tasks(context, host, plan.moves, timeout)
-        else:
-            cancel_drain(context, host)
-        _leave_ensemble(context, host)
-        _undo(context.on(host), host)
+        abandon(context, host, plan.inventory)
+        return
+    if host.has(Role.AGENT):
+        _empty_agent(context, plan, timeout, meter)
+    _leave_ensemble(context, host)
+    _undo(context.on(host), host)
     update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
+
+
+def abandon(context: Context, host: Host, inventory: bytes) -> None:
+    """Go on without a lost host. `inventory` is the text without it."""
+    names = volume_moves.hostnames(context.cluster, host)
+    try:
+        volume_moves.give_up_volumes(context, host, names)
+        has_given_up = True
+    except MesosctlError:  # Marathon may have run only there
+        has_given_up = False
+    mark_gone(context, host)
+    after = write_inventory(context, host.name, inventory)
+    update_other_hosts(after, host.name)
+    if not has_given_up:
+        give_up_or_warn(after, host, names)
+
+
+def _empty_agent(context: Context, plan: Departure, timeout: float, meter: Meter) -> None:
+    """Volumes move before the drain, so that an app whose move fails can start again where it was."""
+    host = plan.host
+    if plan.moves_volumes:
+        volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)
+    if plan.moves:
+        move_tasks(context, host, plan.moves, timeout)
+    else:
+        cancel_drain(context, host)
+    if plan.moves_volumes:
+        volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)  # those that were created meanwhile
+    names = volume_moves.hostnames(context.cluster, host)
+    if plan.volumes.is_known:
+        volume_moves.give_up_volumes(context, host, names)
+    else:
+        give_up_or_warn(context, host, names)
+
+
+def give_up_or_warn(context: Context, host: Host, names: Collection[str]) -> None:
+    """A cluster whose Marathon is down must still be able to lose a host."""
+    try:
+        volume_moves.give_up_volumes(context, host, names)
+    except MesosctlError as error:
+        context.events.warn(
+            f"Marathon was not told that the volumes of {host.name} are gone: {error.what}. If an app waits for one: "
+            f"mesosctl api -X DELETE '/v2/apps/APP/tasks?host={host.name}&wipe=true'"
+        )
 
 
 def _leave_ensemble(context: Context, leaving: Host) -> None:

@@ -9,8 +9,8 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.initial import targets
 from mesosctl.model import Cluster, Host, Role, learned
-from mesosctl.operations import remove, workflow
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
+from mesosctl.operations import remove, volume_moves, workflow
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.resources.program import APPLY, PLAN
@@ -32,10 +32,10 @@ class Replace(Operation[Succession, Outcome]):
 
     action = "replace"
 
-    def __init__(self, cluster: Cluster, old: str, new: str, *, force: bool, timeout: float) -> None:
+    def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
         """`new` is NAME=ADDRESS. Raises UsageError."""
-        self._removal = remove.Remove(remove.host_named(cluster, old), force, timeout)
-        self._name, self._address = _new_host(new, cluster, old)
+        self._removal = removal
+        self._name, self._address = _new_host(new, cluster, removal.host.name)
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return self._removal.hosts(context)
@@ -58,11 +58,17 @@ class Replace(Operation[Succession, Outcome]):
         joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
-            departure = remove.Departure(host=old, force=True, inventory=text, zookeeper_members=members)
+            volumes = volume_moves.plan_giving_up(context, old)
+            departure = remove.Departure(
+                host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
+            )
         else:
-            departure = remove.departure(context, old, inventory=text, successor=new.name)
+            departure = self._departure(context, new, text)
         question = f"Replace {old.name} by {new.name}?"
         return Succession(question=question, new=new, host_keys=host_keys, inventory=text, departure=departure)
+
+    def impact(self, plan: Succession, context: Context) -> Impact:
+        return Impact(applies=context.cluster, interrupted=plan.departure.interrupted)
 
     def apply(self, plan: Succession, context: Context) -> Outcome:
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
@@ -73,18 +79,21 @@ class Replace(Operation[Succession, Outcome]):
         if plan.host_keys:
             joined.execute(workflow.steps_for(joined.limit), PLAN)
         if plan.departure.force:
-            remove.mark_gone(context, old)
-            remove.update_other_hosts(remove.write_inventory(context, old.name, plan.inventory), old.name)
+            remove.abandon(context, old, plan.inventory)
             return Outcome()
         joined = remove.write_inventory(context, old.name, plan.inventory)
         expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
-        departure = remove.departure(joined, joined.cluster.host(old.name))
+        departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
-            departure.moves.check_against(
-                plan.departure.moves, old.name, f"see the new plan: mesosctl remove {old.name}"
-            )
-        remove.depart(joined, departure, self._removal.timeout)
+            departure.moves.check_against(plan.departure.moves, old.name, fix)
+        if departure.moves_volumes:
+            departure.volumes.check_against(plan.departure.volumes, old.name, fix)
+        remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
+
+    def _departure(self, context: Context, new: Host, inventory: bytes | None = None) -> remove.Departure:
+        old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes
+        return remove.departure(context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name)
 
     def _inventory(self, cluster: Cluster) -> bytes:
         old, force = self._removal.host, self._removal.force

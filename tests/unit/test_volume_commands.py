@@ -118,7 +118,6 @@ def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, 
     assert f"/db: volume data on a1 will be deleted\n    {live().path}" in screen
     assert "/db: trashed volume e1 on a1 will be deleted" in screen
     assert "/big: volume data on a1 will stay on its disk" in screen
-    assert ("/big will keep waiting for its volume on a1" in screen) is not line.startswith("reset")
 
 
 @pytest.mark.parametrize(("options", "deletes"), [("--data", True), ("", False)])

@@ -64,6 +64,10 @@ class Drain:
     def is_unfinished(self) -> bool:
         return self._counts_file.exists()
 
+    def workloads(self) -> Workloads:
+        """All apps and pods of the cluster."""
+        return self._read()
+
     def plan(self, successor: str = "") -> Moves:
         """What a drain would do now, or once a host named `successor` has joined with the same settings."""
         return self._plan(self._read(), successor)
@@ -107,7 +111,7 @@ class Drain:
     def _plan(self, current: Workloads, successor: str = "") -> Moves:
         agent, agents = self._master.agent(self._host), self._master.agents()
         if successor and not any(each.hostname == successor for each in agents):
-            agents.append(Agent(successor, successor, "", False, "", agent.attributes, agent.total, agent.total))
+            agents.append(drain_plan.successor_of(agent, successor))
         own = self._marathon.framework_id() if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
         original = self._original_counts(current)

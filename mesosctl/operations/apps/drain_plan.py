@@ -115,18 +115,12 @@ def _place(
         return 0, workload.pinned or "no other agent is available", ""
     waits = ""
     for count in range(needed):
-        allowed, rules = candidates, []
-        for constraint in workload.constraints:
-            values = [each.value_of(constraint.fieldName) for each in placed]
-            left = [each for each in allowed if _allows(constraint, each, values)]
-            if len(left) < len(allowed):
-                rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
-            allowed = left
+        allowed, rules = allowed_agents(workload, candidates, placed)
         if not allowed:
             return count, f"no other agent meets its constraints while it is running here: {', '.join(rules)}", waits
-        chosen = min(allowed, key=lambda each: len(_lacking(workload, free[each.id])))
-        if lacking := _lacking(workload, free[chosen.id]):
-            waits = waits or f"no other agent has enough free {' and '.join(lacking)}"
+        chosen = min(allowed, key=lambda agent: len(lacking(workload.needs, free[agent.id])))
+        if short_of := lacking(workload.needs, free[chosen.id]):
+            waits = waits or f"no other agent has enough free {' and '.join(short_of)}"
             if not waits_for_room:
                 return count, waits, ""
         else:
@@ -136,6 +130,34 @@ def _place(
     return needed, "", waits
 
 
+def successor_of(agent: Agent, hostname: str) -> Agent:
+    """An agent that has not joined yet, and is assumed to be like this one."""
+    return Agent(
+        id=hostname,
+        hostname=hostname,
+        endpoint="",
+        deactivated=False,
+        state="",
+        attributes=agent.attributes,
+        total=agent.total,
+        free=agent.total,
+    )
+
+
+def allowed_agents(
+    workload: Workload, candidates: Sequence[Agent], placed: Sequence[Agent]
+) -> tuple[Sequence[Agent], list[str]]:
+    """The candidates that may run one more instance, and the constraints that rule out the others."""
+    allowed, rules = candidates, []
+    for constraint in workload.constraints:
+        values = [agent.value_of(constraint.fieldName) for agent in placed]
+        left = [agent for agent in allowed if _allows(constraint, agent, values)]
+        if len(left) < len(allowed):
+            rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
+        allowed = left
+    return allowed, rules
+
+
 def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
     try:
         return allows(constraint, agent.value_of(constraint.fieldName), values)
@@ -143,5 +165,5 @@ def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) 
         return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
 
 
-def _lacking(workload: Workload, free: Mapping[str, float]) -> list[str]:
-    return [RESOURCE_WORDS[name] for name, amount in workload.needs.items() if amount > free.get(name, 0) + ROUNDING]
+def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
+    return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
