@@ -68,7 +68,8 @@ class Replace(Operation[Succession, Outcome]):
         return Succession(question=question, new=new, host_keys=host_keys, inventory=text, departure=departure)
 
     def impact(self, plan: Succession, context: Context) -> Impact:
-        return Impact(applies=context.cluster, interrupted=plan.departure.interrupted)
+        joined, departure = context.with_inventory(plan.inventory).cluster, plan.departure
+        return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
 
     def apply(self, plan: Succession, context: Context) -> Outcome:
         old, joined = plan.departure.host, context.with_inventory(plan.inventory)
