@@ -67,6 +67,8 @@ def test_a_held_instance_stops_is_not_replaced_and_returns_to_its_volume() -> No
     site.marathon.residents.release(only(site))
     settle(site)
     assert running(site).reservation == before.reservation
+    incidents = site.marathon.history.of("/db").incidents
+    assert [event.message for event in incidents] == ["instance on a1 stopped for volume export"]
 
 
 def test_a_hold_ends_unless_it_is_renewed_and_then_cannot_be_renewed() -> None:
@@ -82,6 +84,17 @@ def test_a_hold_ends_unless_it_is_renewed_and_then_cannot_be_renewed() -> None:
     settle(site)
     with pytest.raises(ResidentConflict, match="has been started again"):
         site.marathon.residents.hold(running(site), EXPORT, incarnation)
+
+
+def test_a_move_whose_client_is_gone_leaves_no_reservation() -> None:
+    site = deployed()
+    site.marathon.residents.move(only(site))
+    site.marathon.residents.hold(only(site), Hold("move", 60))
+    settle(site)
+    assert view(site).move is MoveStage.RESERVED
+    site.clock.advance(61)
+    settle(site)
+    assert (running(site).move, hosts_with_volumes(site)) == (None, ["a1"])
 
 
 def test_a_hold_outlasts_scaling_new_versions_and_leaders() -> None:

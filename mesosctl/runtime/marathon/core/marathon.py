@@ -155,7 +155,13 @@ class Marathon:
             self._queue.run_soon,
         )
         self.residents = ResidentInstances(
-            clock, self._instances, self._launcher, self._lifecycle, self._health.healthy, self.reconcile_soon
+            clock,
+            self._instances,
+            self._launcher,
+            self._lifecycle,
+            self.history,
+            self._health.healthy,
+            self.reconcile_soon,
         )
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
 

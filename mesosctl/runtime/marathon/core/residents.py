@@ -20,6 +20,7 @@ import msgspec
 from mesosctl.marathon_model import RunSpec
 from mesosctl.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
@@ -45,6 +46,7 @@ class ResidentInstances:
         instances: Instances,
         launcher: Launcher,
         lifecycle: InstanceLifecycle,
+        history: Histories,
         is_healthy: Callable[[Instance], bool | None],
         reconcile_soon: Callable[[], None],
     ) -> None:
@@ -52,6 +54,7 @@ class ResidentInstances:
         self._instances = instances
         self._launcher = launcher
         self._lifecycle = lifecycle
+        self._history = history
         self._is_healthy = is_healthy
         self._reconcile_soon = reconcile_soon
         self._leases: dict[str, Timer] = {}
@@ -103,6 +106,9 @@ class ResidentInstances:
         if incarnation is not None:
             _require_unused_since(instance, incarnation)
         self._renew(instance.id, hold)
+        if instance.hold is None and instance.agent:
+            message = f"instance on {instance.agent.host} stopped for {hold.reason}"
+            self._history.incident(instance, EventKind.KILLED, message)
         if instance.hold != hold:
             # The kill waits for the store, as the launch did that it must not overtake.
             self._instances.put(_replace(instance, hold=hold), lambda: self._kill_if_held(instance.id), quiet=True)
@@ -134,9 +140,11 @@ class ResidentInstances:
             self._leases[instance_id] = self._clock.after(hold.seconds, lambda: self._expire(instance_id))
 
     def _expire(self, instance_id: str) -> None:
+        """The client is gone, so it will not fill a spare site either."""
         del self._leases[instance_id]
         if instance := self._instances.get(instance_id):
-            self.release(instance)
+            is_abandoned = _stage(instance) in (MoveStage.PLACING, MoveStage.RESERVED)
+            self.release(_replace(instance, move=None) if is_abandoned else instance)
             self._reconcile_soon()
 
     def _kill_if_held(self, instance_id: str) -> None:
@@ -159,9 +167,9 @@ class ResidentInstances:
         stage, site, spare = _stage(instance), instance.site, instance.spare
         if stage is MoveStage.SWITCHED and site and site.agent.id == agent_id:
             return
+        _require_unused_since(instance, incarnation)
         if stage is not MoveStage.RESERVED or spare is None or spare.agent.id != agent_id:
             raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
-        _require_unused_since(instance, incarnation)
         self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
 
     def finish(self, instance: Instance) -> None:
