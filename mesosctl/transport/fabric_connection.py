@@ -1,19 +1,8 @@
-"""Fabric's connection, without two costs that mesosctl has no use for. Import it before Paramiko."""
+"""Fabric's connection, without a cost that mesosctl has no use for."""
 
 from __future__ import annotations
 
-import sys
-from types import ModuleType
-
-# Invoke, which Fabric and Paramiko import, needs `Mock` for a test helper. That would load unittest, asyncio and ssl.
-_stand_in = ModuleType("unittest.mock")
-vars(_stand_in)["Mock"] = None
-sys.modules.setdefault(_stand_in.__name__, _stand_in)
-try:
-    import fabric
-finally:
-    if sys.modules[_stand_in.__name__] is _stand_in:
-        del sys.modules[_stand_in.__name__]
+import fabric
 
 FabricConfig = fabric.Config
 

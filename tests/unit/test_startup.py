@@ -35,14 +35,6 @@ finally:
 """
 
 
-def test_the_transport_does_not_import_what_invoke_needs_for_tests() -> None:
-    program = (
-        "import sys, mesosctl.transport.ssh; assert not {'asyncio', 'unittest'} & sys.modules.keys();"
-        "from unittest.mock import Mock; assert Mock()"
-    )
-    subprocess.run([sys.executable, "-c", program], check=True, timeout=60)
-
-
 def test_validate_imports_only_what_reads_an_inventory(tmp_path: Path) -> None:
     file = tmp_path / "inventory.yaml"
     file.write_text(inventory(5))
