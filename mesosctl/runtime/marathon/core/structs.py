@@ -2,6 +2,8 @@
 
 An instance is one copy of an app. When its task ends, the instance gets a new task (its next incarnation), until its
 goal says that it should be removed. Times are seconds since the epoch.
+
+The numerous ones are hidden from the garbage collector, whose pauses would grow with them. They are part of no cycle.
 """
 
 from __future__ import annotations
@@ -78,7 +80,7 @@ class Goal(StrEnum):
     """End its task and remove it."""
 
 
-class TaskAgent(msgspec.Struct, frozen=True):
+class TaskAgent(msgspec.Struct, frozen=True, gc=False):
     """The agent that a task was launched on."""
 
     id: str
@@ -90,7 +92,7 @@ class TaskAgent(msgspec.Struct, frozen=True):
     """Its IP address. Checks go there, because others may change what `host` resolves to."""
 
 
-class InstanceTask(msgspec.Struct, frozen=True):
+class InstanceTask(msgspec.Struct, frozen=True, gc=False):
     """A task of an instance."""
 
     id: str
@@ -161,7 +163,7 @@ class Relocation(msgspec.Struct, frozen=True):
     """The instance's first incarnation on the copy; None while it uses the original."""
 
 
-class TaskPlace(msgspec.Struct, frozen=True):
+class TaskPlace(msgspec.Struct, frozen=True, gc=False):
     """Where a task runs or ran: all that is needed to find its logs."""
 
     task_id: str = field(name="taskId")
@@ -197,7 +199,7 @@ class CrashSeries(msgspec.Struct, frozen=True):
     """The `mem` of a task that was killed for using more."""
 
 
-class Instance(msgspec.Struct, frozen=True):
+class Instance(msgspec.Struct, frozen=True, gc=False):
     """One copy of an app. `app` is the definition that it runs, which is an older version during an upgrade."""
 
     id: str
@@ -379,7 +381,7 @@ class QueueItem(msgspec.Struct, frozen=True):
     last_unused_offers: tuple[UnusedOffer, ...]
 
 
-class HistoryEvent(msgspec.Struct, frozen=True, omit_defaults=True):
+class HistoryEvent(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """An event in the history of an app or a pod. If it was repeated, `at`, `message` and `task` describe the last
     time."""
 
@@ -397,7 +399,7 @@ class HistoryEvent(msgspec.Struct, frozen=True, omit_defaults=True):
     first_at: float | None = None
 
 
-class AppHistory(msgspec.Struct, frozen=True, omit_defaults=True):
+class AppHistory(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """The history of an app or a pod, the oldest first."""
 
     changes: tuple[HistoryEvent, ...] = ()

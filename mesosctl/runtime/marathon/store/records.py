@@ -70,7 +70,7 @@ class Handover(msgspec.Struct, frozen=True, omit_defaults=True):
     restore: str | None = field(name="restore", default=None)
 
 
-class GroupNode(msgspec.Struct, frozen=True, omit_defaults=True):
+class GroupNode(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """A group without its content."""
 
     version: str = field(name="version", default="")
@@ -88,7 +88,7 @@ class TreeChange(msgspec.Struct, frozen=True, omit_defaults=True):
     groups: dict[str, tuple[GroupNode | None, GroupNode | None]] = field(name="groups", default={})
 
 
-class StoredInstance(msgspec.Struct, frozen=True, omit_defaults=True):
+class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     """An `Instance` of the core, with its app or pod by id and version."""
 
     app: tuple[str, str] = field(name="app")
