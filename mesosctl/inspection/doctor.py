@@ -305,6 +305,8 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
             told = health.describe(unasked)
             evidence = "; ".join(filter(None, (told.trouble, told.verdict, *told.details)))
             fix = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
+            if isinstance(health, Resolvers) and health.fix:
+                fix = health.fix
             yield Cause(f"{component.role}-unhealthy", f"{component.title} not healthy", hosts, evidence, fix)
 
 

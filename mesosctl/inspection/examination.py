@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from mesosctl.engine.run import Run
-from mesosctl.inspection import control_machine, work_causes
+from mesosctl.inspection import client_ways, control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import findings, proxy
+from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
@@ -23,6 +24,7 @@ class Examination:
     causes: tuple[Cause, ...]
     """Those that explain others come first."""
     probes: tuple[AgentProbe, ...]
+    ways: ClientWays = field(default_factory=ClientWays)
 
     @property
     def healthy(self) -> bool:
@@ -43,16 +45,19 @@ def examine(run: Run, *, probe: bool) -> Examination:
         return Examination(ClusterStatus(hosts=()), tuple(map(_cause, own_faults)), ())
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
     causes = diagnose(cluster, run.facts, findings(cluster, run.facts, failures), status, certificates=certificates)
-    probes = _probes(run, status, causes) if probe and not own_faults and not status.disasters else []
+    may_probe = probe and not own_faults and not status.disasters
+    probes = _probes(run, status, causes) if may_probe else []
+    ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
+    causes += ways.causes(troubled_apps={app.id for app in status.troubled})
     causes += work_causes.of_set_aside(status)
     causes += work_causes.of_docker(cluster, run.facts, status)
     if not status.disasters:
         causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
     if not causes:  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status)
-    return Examination(status, tuple(causes), tuple(probes))
+    return Examination(status, tuple(causes), tuple(probes), ways)
 
 
 def _hostnames(cluster: Cluster, causes: Sequence[Cause]) -> set[str]:
