@@ -13,17 +13,22 @@ _FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
 def assign_slots(route: IngressRoute, present: Sequence[ServerSlot]) -> tuple[ServerSlot, ...]:
     """Tasks keep their slots. There are enough for a rolling upgrade, which then needs no reload."""
     addresses = {(upstream.host, upstream.port) for upstream in route.upstreams}
-    needed, size = max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS)), len(present) or _FEWEST_SLOTS
-    while size < needed:
+    size = len(present) or _FEWEST_SLOTS
+    while size < max(len(addresses), min(2 * route.instances, _MOST_SPARE_SLOTS)):
         size *= 2
+    if size == len(present) and addresses == set(filter(None, present)):
+        return tuple(present)
     new = iter(sorted(addresses.difference(present)))
-    return tuple(slot if slot in addresses else next(new, None) for slot in (*present, *[None] * (size - len(present))))
+    widened = (*present, *[None] * (size - len(present)))
+    return tuple(slot if slot in addresses else next(new, None) for slot in widened)
 
 
 def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
     """Additions come first, so that a backend is not empty in between."""
+    if old is None or old.slots == new.slots:
+        return []
     additions, removals = [], []
-    for number, (before, after) in enumerate(zip(old.slots if old else (), new.slots, strict=False)):
+    for number, (before, after) in enumerate(zip(old.slots, new.slots, strict=False)):
         server = f"set server {new.name}/s{number}"
         if after and after != before:
             additions += [f"{server} addr {after[0]} port {after[1]}", f"{server} state ready", f"{server} health up"]
