@@ -538,7 +538,7 @@ def test_status_and_the_probe_say_what_does_not_work(ingress):
     assert (busy["app"], busy["port"], f"(pid {os.getpid()})" in busy["program"]) == ("/squatted", taken, True)
     assert ingress.problems("/hidden") == ["/hidden: requests for shadow.example.com/api go to /heavy (port index 0)"]
     assert f"cannot reach 1 of its 1 tasks: connection refused at 127.0.0.1:{dead_port}" in ingress.problems("/deaf")[0]
-    assert [fault.reason for fault in ingress.marathon.report.faults["/hidden:0"]] == ["misrouted"]
+    assert [fault.reason for fault in ingress.marathon.report.faults["/hidden:0"]] == ["taken"]
     assert guarded.requests == [], "the controller's own requests end in HAProxy"
 
     results = ingress.probe()

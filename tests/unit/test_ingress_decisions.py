@@ -94,7 +94,7 @@ def test_marathon_says_who_reaches_a_service_port(labels: dict[str, str], privat
 def test_a_name_that_fails_its_proof_is_not_served_but_its_port_is() -> None:
     cluster = Cluster()
     cluster.deploy(SHOP)
-    cluster.report("h2", RouteFault(reason="misrouted", message="requests go to /other", host_name="shop.example"))
+    cluster.report("h2", RouteFault(reason="misrouted", message="it gets another certificate", host_name="shop.example"))
     assert cluster.states == ["misrouted", "served", "served"]
 
 

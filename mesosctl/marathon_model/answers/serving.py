@@ -32,7 +32,7 @@ class UrlReason(StrEnum):
     REFUSED = "refused"
     """By HAProxy."""
     MISROUTED = "misrouted"
-    """A request for the host name reaches another app or none, or gets the wrong certificate."""
+    """A request for the host name fails on an ingress host, or gets the wrong certificate."""
     NO_HTTPS = "no-https"
     """It redirects to HTTPS, but the ingress has no certificate."""
     NO_TASKS = "no-tasks"

@@ -11,7 +11,7 @@ from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, U
 from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.ingress.certificate_list import is_address
 from mesosctl.runtime.ingress.plan import ProxyPlan
-from mesosctl.runtime.ingress.proofs import Disproof, ProofFault, ServedName, ServedNames, disprove_route
+from mesosctl.runtime.ingress.proofs import Disproof, ServedName, ServedNames, disprove_route
 from mesosctl.runtime.ingress.reachability import TaskAddress, connection_error
 from mesosctl.runtime.ingress.settings import IngressIdentity
 from mesosctl.runtime.ingress.trials import Trials
@@ -76,9 +76,9 @@ class IngressFindings:
         )
 
     def troubles(self, plan: ProxyPlan) -> list[str]:
-        """The faults of this host. If a name reaches another app, the apps' labels are to blame."""
+        """The faults of this host."""
         disproofs = self._names.failures.values()
-        return [*plan.troubles, *sorted(message for fault, message in disproofs if fault is not ProofFault.ROUTE)]
+        return [*plan.troubles, *sorted(disproof.message for disproof in disproofs if not disproof.is_taken)]
 
     def problems(self, plan: ProxyPlan, host: str) -> list[str]:
         """Those of single apps. What keeps clients from an app comes first, because `status` shows only a few."""
@@ -106,8 +106,9 @@ class IngressFindings:
 
     def _name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         for route, name in _routes_with(plan, self._names.failures.keys()):
-            message = self._names.failures[name].message[:_LONGEST_MESSAGE]
-            yield route, RouteFault(reason=UrlReason.MISROUTED, message=message, host_name=name.host)
+            disproof = self._names.failures[name]
+            reason = UrlReason.TAKEN if disproof.is_taken else UrlReason.MISROUTED
+            yield route, RouteFault(reason=reason, message=disproof.message[:_LONGEST_MESSAGE], host_name=name.host)
 
     def _task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         for route in _probed_routes(plan) if self._tasks.failures else ():

@@ -47,6 +47,8 @@ class ProofFault(StrEnum):
 class Disproof(NamedTuple):
     fault: ProofFault
     message: str
+    is_taken: bool = False
+    """Whether another app gets the requests. Then the apps' labels are to blame, not this host."""
 
 
 class ServedName(msgspec.Struct, frozen=True, kw_only=True):
@@ -127,7 +129,8 @@ async def probe_all(served: ServedNames) -> list[dict[str, object]]:
             disproof = await disprove_route(served, name)
             if not disproof and route_key(name.app, name.index) in idle:
                 disproof = Disproof(ProofFault.NO_TASK, f"{name.url} has no ready task")
-            fault, message = disproof or await _silent_tasks(served, name) or ("", "")
+            disproof = disproof or await _silent_tasks(served, name)
+        fault, message = (disproof.fault, disproof.message) if disproof else ("", "")
         return {**msgspec.structs.asdict(name), "fault": fault, "message": message}
 
     return await asyncio.gather(*map(probe, served.names))
@@ -145,7 +148,9 @@ async def _wrong_route(served: ServedNames, name: ServedName) -> Disproof | None
             return Disproof(ProofFault.ROUTE, f"requests for {name.url} reach no app (status {answer.status})")
         if answer.route != route_key(name.app, name.index):
             app, _, index = answer.route.rpartition(":")
-            return Disproof(ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})")
+            return Disproof(
+                ProofFault.ROUTE, f"requests for {name.url} go to {app} (port index {index})", is_taken=True
+            )
     return None
 
 
