@@ -17,8 +17,7 @@ from typing import NamedTuple
 
 from mesosctl.marathon_model.answers.serving import route_key
 from mesosctl.marathon_model.ingress import IngressRoute
-from mesosctl.runtime.balancing.backends import ProxyBackend as ProxyBackend
-from mesosctl.runtime.balancing.backends import backend_name as backend_name
+from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.balancing.haproxy import connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
 from mesosctl.runtime.ingress.plan import WebPorts
