@@ -10,15 +10,17 @@ import argparse
 import http.client
 import itertools
 import json
+import os
 import resource
 import shutil
+import signal
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from ipaddress import IPv4Address
 from pathlib import Path
 from typing import NamedTuple
@@ -51,7 +53,7 @@ class ControllerFigures(NamedTuple):
     """From a new app to its first request."""
     controller_megabytes: float
     helper_megabytes: float
-    """Of HAProxy and unbound."""
+    """Of HAProxy, and for the names also of unbound and the forwarder."""
     idle_cpu: float
     """Of the controller, as a share of one core."""
 
@@ -175,7 +177,7 @@ def measure(kind: type[IngressUnderTest | NamesUnderTest], apps: int, rounds: in
 def table(rows: list[ControllerFigures]) -> str:
     head = (
         "| controller | apps | start, s | healthy task to first request, s | new app to first request (reload), s "
-        "| controller, MB | HAProxy and unbound, MB | idle CPU of the controller |\n|---|---|---|---|---|---|---|---|"
+        "| controller, MB | its programs, MB | idle CPU of the controller |\n|---|---|---|---|---|---|---|---|"
     )
     lines = (
         f"| {row.controller} | {row.apps:,} | {row.start_seconds:.1f} | {row.task_seconds:.2f} | "
@@ -205,11 +207,14 @@ def _running(controller: IngressUnderTest | NamesUnderTest, marathon: StandInMar
     places = {"marathons": [marathon.url], "work_dir": str(folder / "work"), "run_dir": str(folder / "run")}
     (folder / "settings.json").write_text(json.dumps(places | controller.settings))
     command = [sys.executable, "-m", f"mesosctl.runtime.{controller.name}", folder / "settings.json"]
-    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0) as process:
         try:
             yield process.pid
         finally:
             process.terminate()
+            process.wait()
+            with suppress(ProcessLookupError):  # the names' forwarder outlasts its controller
+                os.killpg(process.pid, signal.SIGKILL)
 
 
 def _answer(address: str, port: int, host: str) -> str:
