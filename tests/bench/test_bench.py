@@ -26,6 +26,7 @@ from tests.bench import (
     report,
     state,
     tasks,
+    volume_export,
 )
 from tests.bench.__main__ import one_round
 from tests.bench.compared_tools import CONTENDERS
@@ -160,3 +161,9 @@ def test_growth_with_the_number_of_hosts(tmp_path: Path) -> None:
 
 def test_programs_until_they_listen(tmp_path: Path) -> None:
     assert listening.measure(tmp_path, rounds=1).keys() == {"mesos-master", "mesos-agent", "python -c pass"}
+
+
+@needs_root
+def test_export_of_a_volume_beside_tar(tmp_path: Path) -> None:
+    taken = volume_export.samples(tmp_path, 10**7, rounds=1)
+    assert volume_export.table(10**7, taken).count("volume export") == 2
