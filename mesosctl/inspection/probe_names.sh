@@ -23,10 +23,10 @@ try() {
 	if nsenter --net="$2" timeout 4 bash -c "$request" "$_vip" 2>/dev/null; then echo passed; else echo no-vip; fi
 }
 
-# is_bridged NETWORK: whether this host is its gateway.
+# is_bridged NETWORK: whether it is on one of Docker's bridges, as opposed to none or the host's own link.
 is_bridged() {
-	_gateway=$(nsenter --net="$1" ip route get "$resolver" 2>/dev/null | sed -n 's/.* via \([^ ]*\).*/\1/p')
-	[ -n "$_gateway" ] && ip route get "$_gateway" 2>/dev/null | grep -q '^local '
+	_source=$(nsenter --net="$1" ip route get "$resolver" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p')
+	[ -n "$_source" ] && ip route get "$_source" 2>/dev/null | grep -qE ' dev (docker0|br-[0-9a-f]{12}) '
 }
 
 # The better of two, because one may be in a network that is closed on purpose.

@@ -187,6 +187,8 @@ def servers(path):
 
 
 def test_tasks_have_only_the_resolver_while_it_serves_and_otherwise_the_hosts_servers(settings, tmp_path, monkeypatch):
+    table = [routing.KernelRoute("docker0", IPv4Network("172.17.0.0/16"), flags=1)]
+    monkeypatch.setattr(routing, "read_table", lambda: table)
     monkeypatch.setattr(resolv_conf, "UPLINK_FILES", (str(tmp_path / "uplinks"),))
     (tmp_path / "uplinks").write_text("nameserver 10.0.0.53\nnameserver fd00::53\n")
     lines = ["nameserver 198.19.240.1", "nameserver 127.0.0.53 # stub", "search corp", "options ndots:2"]
@@ -200,6 +202,9 @@ def test_tasks_have_only_the_resolver_while_it_serves_and_otherwise_the_hosts_se
     assert (servers(host), servers(bridge)) == (["198.19.240.1"], ["10.0.0.53"])
     resolv_conf.publish(settings, dns, serving=False, reachable=True)
     assert (servers(host), servers(bridge), bridge.stat().st_ino) == (["127.0.0.53"], ["10.0.0.53"], inode)
+    table.clear()  # the engine has a bridge whose name we do not know
+    resolv_conf.publish(settings, resolv_conf.read_host(settings), serving=True, reachable=True)
+    assert servers(bridge) == ["10.0.0.53"]
 
 
 def test_other_names_of_containers_go_to_the_servers_of_the_docker_engine(settings, monkeypatch):

@@ -187,7 +187,7 @@ class NamesController:
     async def _check(self) -> None:
         """Takes the resolver out of the files of tasks that it does not answer: they have no other."""
         while True:
-            await self._network.look(has_vips=self._balancer.has_vips)
+            await self._network.look(self._dns.bridge_networks, has_vips=self._balancer.has_vips)
             self._is_serving = self._network.resolver_answers
             await self._read_files()  # Docker's networks are not files
             await self._save()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import os
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
@@ -44,7 +44,7 @@ class NetworkWatch:
         if self._containers is ContainerReach.RESOLVER_ONLY:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
 
-    async def look(self, *, has_vips: bool) -> None:
+    async def look(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
         """Raises FileNotFoundError if the namespace is gone: HAProxy has to start anew in another."""
         namespace = self._settings.namespace
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
@@ -55,7 +55,7 @@ class NetworkWatch:
         can_try_vip = has_vips and self._has_routes
         self._vip_answers = not can_try_vip or await self._passes(probes.vip_answers)
         if namespace and self.resolver_answers:
-            await self._look_from_containers(with_vip=can_try_vip and self._vip_answers)
+            await self._look_from_containers(bridge_networks, with_vip=can_try_vip and self._vip_answers)
 
     async def _passes(self, probe: Callable[[NamesSettings], bool]) -> bool:
         try:
@@ -71,11 +71,13 @@ class NetworkWatch:
             await systemd_resolved.register(self._settings)  # it forgets a link that was deleted
         self._has_routes = probes.has_routes(self._settings)
 
-    async def _look_from_containers(self, *, with_vip: bool) -> None:
-        reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, with_vip=with_vip)
+    async def _look_from_containers(self, bridge_networks: Sequence[str], *, with_vip: bool) -> None:
+        reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip)
         if reach is ContainerReach.NOTHING:
             await self._repair()
-            reach = await asyncio.to_thread(probes.reach_of_containers, self._settings, with_vip=with_vip)
+            reach = await asyncio.to_thread(
+                probes.reach_of_containers, self._settings, bridge_networks, with_vip=with_vip
+            )
         # Without a container nothing is learnt, and the next one must not get a resolver that it cannot reach.
         if reach is not ContainerReach.UNKNOWN or self._containers is not ContainerReach.NOTHING:
             self._containers = reach

@@ -5,16 +5,17 @@ from __future__ import annotations
 import errno
 import itertools
 import socket
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Sequence
 from enum import Enum, auto
-from ipaddress import IPv4Network
+from ipaddress import IPv4Address, IPv4Network
 
 from mesosctl.runtime.names import messages, namespaces, routing
 from mesosctl.runtime.names.messages import ResponseCode
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import probe_address
 
-_ATTEMPTS, _SECONDS = 3, 1.0
+_ATTEMPTS, _SECONDS, _PAUSE_SECONDS = 3, 1.0, 0.1
 """A packet may be lost, or the host busy."""
 _CONTAINERS = 2
 _HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
@@ -23,7 +24,7 @@ _HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
 
 class ContainerReach(Enum):
     UNKNOWN = auto()
-    """No container with a network of its own is running."""
+    """No container is on one of Docker's bridges."""
     NOTHING = auto()
     RESOLVER_ONLY = auto()
     EVERYTHING = auto()
@@ -52,18 +53,21 @@ def vip_answers(settings: NamesSettings) -> bool:
     return _succeeds(_ask_vip, settings)
 
 
-def reach_of_containers(settings: NamesSettings, *, with_vip: bool) -> ContainerReach:
-    """The best of a few, because a single one may be in a network that is closed on purpose."""
+def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
+    """The best of a few on Docker's bridges, because one may be in a network that is closed on purpose."""
 
     def probe() -> ContainerReach:
+        source = routing.source_for(settings.address)
+        if not source or not any(IPv4Address(source) in IPv4Network(network) for network in bridge_networks):
+            return ContainerReach.UNKNOWN
         if not resolver_answers(settings):
             return ContainerReach.NOTHING
         if with_vip and not vip_answers(settings):
             return ContainerReach.RESOLVER_ONLY
         return ContainerReach.EVERYTHING
 
-    results = itertools.islice(namespaces.in_containers(probe), _CONTAINERS)
-    return max(results, key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
+    results = (reach for reach in namespaces.in_containers(probe) if reach is not ContainerReach.UNKNOWN)
+    return max(itertools.islice(results, _CONTAINERS), key=lambda reach: reach.value, default=ContainerReach.UNKNOWN)
 
 
 def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings) -> bool:
@@ -75,6 +79,7 @@ def _succeeds(attempt: Callable[[NamesSettings], bool], settings: NamesSettings)
         except OSError as error:
             if error.errno in _HAS_NO_NETWORK:
                 raise
+        time.sleep(_PAUSE_SECONDS)
     return False
 
 

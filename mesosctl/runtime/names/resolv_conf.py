@@ -16,7 +16,8 @@ from mesosctl.runtime.names.settings import NamesSettings
 
 UPLINK_FILES = ("/run/systemd/resolve/resolv.conf", "/run/NetworkManager/no-stub-resolv.conf")
 """They have the servers behind a resolver on loopback, which a bridge container cannot reach."""
-_BRIDGE = re.compile(r"docker0|docker_gwbridge|br-[0-9a-f]{12}")
+_DEFAULT_BRIDGE = "docker0"
+_BRIDGE = re.compile(r"docker_gwbridge|br-[0-9a-f]{12}")
 
 
 class ResolvConf(NamedTuple):
@@ -46,6 +47,8 @@ class HostDns(NamedTuple):
     engine_has_servers: bool
     """Docker's `dns` setting: containers must not get the answers of the host's servers."""
     bridge_networks: tuple[str, ...]
+    knows_default_bridge: bool
+    """False if the engine's command line names another one, whose containers the resolver would refuse."""
 
     def servers_by_client(self, resolver: str) -> dict[str, tuple[str, ...]]:
         """The networks that may ask the resolver, each with the servers that get its other names."""
@@ -93,8 +96,9 @@ def _read_engine(settings: NamesSettings) -> tuple[ResolvConf, str]:
         engine = json.loads(_read(settings.docker_settings) or "{}")
         servers, search, options = (tuple(map(str, engine.get(key) or ())) for key in ("dns", "dns-search", "dns-opts"))
     except (ValueError, AttributeError, TypeError):
-        return ResolvConf(), ""
-    return ResolvConf(tuple(_addresses(servers, settings.address)), search, options), str(engine.get("bridge", ""))
+        return ResolvConf(), _DEFAULT_BRIDGE
+    conf = ResolvConf(tuple(_addresses(servers, settings.address)), search, options)
+    return conf, str(engine.get("bridge") or _DEFAULT_BRIDGE)
 
 
 def read_host(settings: NamesSettings) -> HostDns:
@@ -102,11 +106,11 @@ def read_host(settings: NamesSettings) -> HostDns:
     uplinks = (parse(_read(path), settings.address) for path in UPLINK_FILES)
     inherited = next((conf for conf in map(_routable, (host, *uplinks)) if conf.servers), _routable(host))
     engine, default_bridge = _read_engine(settings)
-    bridge_networks = {
-        str(route.network)
+    bridges = [
+        route
         for route in routing.read_table()
-        if route.is_direct and (_BRIDGE.fullmatch(route.device) or route.device == default_bridge)
-    }
+        if route.is_direct and (route.device == default_bridge or _BRIDGE.fullmatch(route.device))
+    ]
     return HostDns(
         host=host._replace(servers=host.servers or ("127.0.0.1",)),  # as the C libraries do
         bridge=ResolvConf(
@@ -115,7 +119,8 @@ def read_host(settings: NamesSettings) -> HostDns:
             options=engine.options or inherited.options,
         ),
         engine_has_servers=bool(engine.servers),
-        bridge_networks=tuple(sorted(bridge_networks)),
+        bridge_networks=tuple(sorted(str(route.network) for route in bridges)),
+        knows_default_bridge=any(route.device == default_bridge for route in bridges),
     )
 
 
@@ -123,7 +128,7 @@ def publish(settings: NamesSettings, dns: HostDns, *, serving: bool, reachable: 
     """Write the files of tasks. `reachable`: whether bridge containers can reach the resolver. Raises OSError."""
     folder, resolver = Path(settings.run_dir, published.FOLDER), settings.address
     for_host = dns.host.through(resolver) if serving else dns.host
-    for_bridge = dns.bridge.through(resolver) if serving and reachable else dns.bridge
+    for_bridge = dns.bridge.through(resolver) if serving and reachable and dns.knows_default_bridge else dns.bridge
     with_fallbacks = (resolver, *dns.bridge.servers) if reachable else dns.bridge.servers
     files = {
         published.HOST_FILE: for_host.text(),
