@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
-from mesosctl.runtime.balancing.haproxy import Haproxy
+from mesosctl.runtime.balancing.haproxy import Haproxy, connection_limit
 from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
 from mesosctl.runtime.names.settings import NamesSettings
 
@@ -73,6 +73,7 @@ global
   chroot {settings.run_dir}/empty
   stats socket {settings.run_dir}/worker.sock mode 600 level admin expose-fd listeners
   log stdout format short daemon
+{connection_limit()}
 defaults
   mode tcp
   log global
