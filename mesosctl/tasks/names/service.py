@@ -147,7 +147,7 @@ def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
         Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)),
         Command(
             name=f"unbound disabled in favour of {SERVICE}",
-            check=f"! recorded 'package unbound' || ! {{ {_MASKED} || systemctl is-enabled --quiet unbound; }}",
+            check=f"! recorded 'package unbound' || ! {{ {_MASKED} || starts_at_boot unbound; }}",
             apply=f"units={sh(_PACKAGE_UNITS)}; "
             f'[ ! -L /run/systemd/system/{_TIMER} ] || units="$units {_TIMER}"; '
             "systemctl unmask --runtime $units && "
