@@ -1,7 +1,7 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
 The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text], "apps": [AppDiagnosis],
-"probes": [AgentProbe]} with the fields of those classes.
+"probes": [AgentProbe], "clients": ClientWays} with the fields of those classes.
 """
 
 from __future__ import annotations
@@ -18,8 +18,10 @@ from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.agent_probes import ProbeVerdict
+from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import Cause, effects
 from mesosctl.inspection.examination import Examination, examine
+from mesosctl.inspection.probe_clients import NameResult
 from mesosctl.inspection.work_causes import drained
 from mesosctl.model import Cluster
 from mesosctl.text import host_list, plural
@@ -27,7 +29,7 @@ from mesosctl.text import host_list, plural
 
 @click.command(short_help="Find out why the cluster is not healthy.")
 @inventory_option
-@click.option("--no-probe", is_flag=True, help="Do not launch a test task on the agents.")
+@click.option("--no-probe", is_flag=True, help="Do not launch a test task on the agents, or try URLs, names and VIPs.")
 @run_options
 def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     """Find out why the cluster is not healthy.
@@ -35,8 +37,9 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     Lists causes first, each with its evidence and its fix: unreachable hosts, full disks, wrong clocks, ports
     that are taken or blocked, expired certificates, services that keep exiting, a configuration that differs from the
     inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
-    log and connects to its port; changes nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps
-    that fail through their own fault are listed, but do not affect the exit code.
+    log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
+    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault are
+    listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
     with session.run("doctor") as run:
@@ -49,6 +52,7 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
             "effects": effects(result.status),
             "apps": [asdict(app) for app in result.status.troubled],
             "probes": [asdict(probe) for probe in result.probes],
+            "clients": asdict(result.ways),
         }
         print_document(document, options.output)
     else:
@@ -71,11 +75,22 @@ def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
             f"Probes: {passed} of {plural(len(result.probes), 'agent')} ran a test task whose log and port were "
             "reachable"
         )
+    yield from _client_lines(result.ways)
     skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
     for reason in dict.fromkeys(probe.message for probe in skipped):
         yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
     unhealthy = f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
     yield f"doctor {cluster.name}: {click.style('healthy', fg='green', bold=True) if result.healthy else unhealthy}"
+
+
+def _client_lines(ways: ClientWays) -> Iterator[str]:
+    if served := [probe for probe in ways.urls if not probe.fault]:
+        urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
+        yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"
+    if passed := [probe for probe in ways.names if probe.has_passed]:
+        commands, containers = (sum(probe.client == client for probe in passed) for client in ("command", "container"))
+        what = "a name and a VIP" if any(probe.result is NameResult.PASSED for probe in passed) else "a name"
+        yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
 
 
 def _show(number: int, cause: Cause) -> None:
