@@ -51,6 +51,17 @@ def access_of(route: IngressRoute) -> dict[str, object]:
     }
 
 
+def differing_labels(route: IngressRoute, other: IngressRoute) -> str:
+    """Those that give two routes different access, with commas."""
+    ours, theirs = access_of(route), access_of(other)
+    return ", ".join(f"HAPROXY_{route.index}_{end}" for end in ours if ours[end] != theirs[end])
+
+
+def group_names(app: App) -> set[str]:
+    """The deployment groups of an app's ports. This is much quicker than its `exposure`."""
+    return {value.strip() for name, value in app.labels.items() if name.endswith("_DEPLOYMENT_GROUP")}
+
+
 def members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
     """Each route's standing in its deployment group. A route outside any group is the only member of its own."""
     groups: dict[object, list[IngressRoute]] = {}
@@ -68,14 +79,13 @@ def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str,
     known = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
     for route, claim, rival in _rivalries(new):
         if frozenset((route.app, rival.app)) not in known:
-            ours, theirs = access_of(route), access_of(rival)
-            labels = ", ".join(f"HAPROXY_{route.index}_{end}" for end in ours if ours[end] != theirs[end])
+            labels = differing_labels(route, rival)
             fix = "give both the same labels in one change, or scale one to 0"
             yield route.app, f"it shares {claim} with {rival.app}, but they differ in {labels}; {fix}"
 
 
 def _rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
-    running = (app for app in apps if app.instances and any(name.endswith("_DEPLOYMENT_GROUP") for name in app.labels))
+    running = (app for app in apps if app.instances and group_names(app))
     routes = {(route.app, route.index): route for app in running for route in exposure(app).routes}
     for member in members(routes.values()):
         for claim, rival in member.lost[:1]:

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
-from mesosctl.marathon_model.deployment_groups import new_rivalries
+from mesosctl.marathon_model.deployment_groups import group_names, new_rivalries
 from mesosctl.marathon_model.errors import Violation
 from mesosctl.marathon_model.group import Group, apps, run_specs, touched
 from mesosctl.marathon_model.ingress import new_conflicts, new_outages
@@ -22,7 +22,7 @@ def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], 
     ]
     taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
     outages = dict.fromkeys(new_outages(changed) if has_ingress else ())
-    if has_ingress and any(name.endswith("_DEPLOYMENT_GROUP") for _, app in changed for name in app.labels):
+    if has_ingress and any(group_names(app) for _, app in changed):
         taken |= dict.fromkeys(new_rivalries(apps(old).values(), apps(new).values()))
     return [
         Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)

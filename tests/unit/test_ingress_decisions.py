@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
+from pathlib import Path
 
 import msgspec
 import pytest
@@ -14,6 +16,7 @@ from mesosctl.marathon_model.app import PortDefinition
 from mesosctl.marathon_model.consequences import ClusterServices
 from mesosctl.marathon_model.deployment_groups import access_of, members
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream, exposure
+from mesosctl.runtime import balancing
 from mesosctl.runtime.balancing.slots import slot_commands
 from mesosctl.runtime.ingress.configuration import ProxyContext, render
 from mesosctl.runtime.ingress.feed import FedRoutes
@@ -74,6 +77,9 @@ async def test_running_apps_of_a_group_cannot_differ_in_access(api: Api) -> None
     verdict = (await api("POST", "/v2/verdict", {"apps": [coloured("blue", IN_GROUP)]})).json
     assert [refusal["code"] for refusal in verdict["refusals"]] == ["name-taken"]
 
+    verdict = (await api("POST", "/v2/verdict", {"apps": [coloured("blue", IN_GROUP, instances=0)]})).json
+    (warning,) = verdict["warnings"]
+    assert warning["message"] == "shares no tasks with /green, because they differ in HAPROXY_0_AUTH"
     assert (await api("POST", "/v2/apps", coloured("blue", IN_GROUP, instances=0))).status == 201
     assert (await api("PUT", "/v2/apps/blue?force=true", {"instances": 1})).status == 422
     both = [coloured(colour, IN_GROUP) for colour in ("blue", "green")]
@@ -94,7 +100,9 @@ def test_marathon_says_who_reaches_a_service_port(labels: dict[str, str], privat
 def test_a_name_that_fails_its_proof_is_not_served_but_its_port_is() -> None:
     cluster = Cluster()
     cluster.deploy(SHOP)
-    cluster.report("h2", RouteFault(reason="misrouted", message="it gets another certificate", host_name="shop.example"))
+    cluster.report(
+        "h2", RouteFault(reason="misrouted", message="it gets another certificate", host_name="shop.example")
+    )
     assert cluster.states == ["misrouted", "served", "served"]
 
 
@@ -170,6 +178,13 @@ def test_the_policy_has_a_file_of_its_own_because_release_3_refuses_new_settings
     written = json.loads(files[f"file {service.POLICY_FILE}"].content)
     assert (msgspec.convert(written, IngressPolicy), set(written)) == (policy, set(IngressPolicy.__struct_fields__))
     assert "policy" not in json.loads(files[f"file {service.SETTINGS_FILE}"].content)
+
+
+def test_the_ingress_and_the_names_share_only_the_package_balancing() -> None:
+    runtime = Path(balancing.__file__).parents[1]
+    for package, forbidden in (("balancing", "ingress|names"), ("ingress", "names"), ("names", "ingress")):
+        for file in (runtime / package).rglob("*.py"):
+            assert not re.search(rf"mesosctl\.runtime(\.| import )({forbidden})\b", file.read_text()), file
 
 
 def routes_of(apps: int, first_port: int = 31000) -> list[IngressRoute]:

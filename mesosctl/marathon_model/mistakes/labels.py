@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from itertools import islice
 
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
-from mesosctl.marathon_model.group import RunSpec
+from mesosctl.marathon_model.deployment_groups import differing_labels, group_names
+from mesosctl.marathon_model.group import Group, RunSpec, find_group, parent
 from mesosctl.marathon_model.ingress import (
     APP_LABELS,
     PORT_LABELS,
@@ -41,6 +43,8 @@ _VALUES = {
     "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
     "BACKEND_PROTOCOL": ("http1", "h2", "grpc"),
 }
+_MOST_PARTNERS = 10
+"""Apps of its deployment group with which an app is compared. Usually there is one."""
 _VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
 
 
@@ -61,6 +65,21 @@ def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Noti
             yield from _https(route, ingress)
     if ingress:
         yield from _unpublished(exposed.routes, ingress)
+
+
+def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
+    """Apps of its deployment group with which an app shares no tasks."""
+    if not isinstance(spec, App) or not (names := group_names(spec)):
+        return
+    siblings = (find_group(root, parent(spec.id)) or Group()).apps.values()
+    partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(group_names(app)))
+    routes = {route.owner: route for route in exposure(spec).routes}
+    for other in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
+        if other.owner in routes and (labels := differing_labels(routes[other.owner], other)):
+            own = f"HAPROXY_{other.index}_DEPLOYMENT_GROUP"
+            field = _field(own if own in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
+            message = f"shares no tasks with {other.app}, because they differ in {labels}"
+            yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
 
 
 def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
