@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -14,8 +16,12 @@ import pytest
 
 from mesosctl.inspection import probe_clients
 from mesosctl.inventory.load import read_bytes
+from mesosctl.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.runtime.names.vips import VipBalancer
 from mesosctl.tasks.names import service
 from tests.integration.test_ingress import eventually
+from tests.lookups.network import private_network
 
 INVENTORY = b"{name: c, hosts: {h: {roles: [zookeeper, master, marathon, agent]}}, names: {enabled: true}}"
 CLUSTER = read_bytes(INVENTORY, Path("inventory.yaml")).cluster
@@ -164,3 +170,25 @@ def test_what_the_controller_cannot_repair_is_reported_and_found_by_the_probe(ma
     assert (
         machine.sh("{ ip route show table all; iptables -S; ip link; } | grep -e 198.19 -e mesos-names || true") == ""
     )
+
+
+@pytest.mark.slow
+def test_a_healthy_task_to_which_haproxy_cannot_connect_is_found(tmp_path):
+    settings = NamesSettings(
+        marathons=(), work_dir=str(tmp_path), run_dir=str(tmp_path), address="127.0.53.1", vip_network="127.0.54.0/24"
+    )
+    reachable, closed = Upstream("open", "127.0.0.1", 31000), Upstream("closed", "127.0.0.1", 31001)
+    route = IngressRoute("/db", 5432, checked=True, instances=2, upstreams=(reachable, closed))
+
+    async def unreachable_tasks():
+        balancer = VipBalancer(settings)
+        await balancer.serve([("127.0.54.1", route)])
+        try:
+            while not (tasks := await balancer.unreachable_tasks()):
+                await asyncio.sleep(0.1)
+            return tasks
+        finally:
+            await balancer.stop()
+
+    with private_network(), socket.create_server((reachable.host, reachable.port)):
+        assert asyncio.run(asyncio.wait_for(unreachable_tasks(), 120)) == {closed}
