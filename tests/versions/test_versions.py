@@ -14,10 +14,15 @@ SUBJECTS = {"ingress": "test_ingress*.py", "names": "test_name*.py", "acme": "te
 """Their files in tests/integration."""
 WITHOUT_COMPILERS = "not TestMatrix or glibc or busybox"
 """The other clients of the names' tests are compiled, or need Java."""
+MATRIX = [
+    pytest.param(system, subject, id=f"{system.name}-{subject}")
+    for system in SYSTEMS
+    for subject in SUBJECTS
+    if system.name != "old-dehydrated" or subject == "acme"  # its other programs are those of debian13
+]
 
 
-@pytest.mark.parametrize("subject", SUBJECTS)
-@pytest.mark.parametrize("system", SYSTEMS, ids=lambda system: system.name)
+@pytest.mark.parametrize(("system", "subject"), MATRIX)
 def test_programs_of_the_system_pass_the_loopback_tests(system: System, subject: str) -> None:
     files = sorted(map(str, (REPOSITORY / "tests/integration").glob(SUBJECTS[subject])))
     assert files
