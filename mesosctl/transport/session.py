@@ -3,8 +3,9 @@
 The remote command may write before it has read all its input, and it may write to both streams, so the code never waits
 for only one of them. It is event-driven, and a silent peer is asked for a sign of life.
 
-`SshProtocol` configures Paramiko for many such short sessions at once, using only its documented extension points: the
-transport's and the packetizer's class, and the policy for host keys.
+`SshProtocol` configures Paramiko for many such short sessions at once. The transport relies on private parts of
+Paramiko, so pyproject.toml bounds its version: `_send_user_message` and `_log` here; `_kex_info`, `_preferred_kex` and
+`_parse_kex_init` in `algorithms`; the agent's `_send_message` in `login`.
 """
 
 from __future__ import annotations

@@ -23,15 +23,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, BinaryIO
 
-from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
-
-# isort: split
 from paramiko import Channel, ChannelException, MissingHostKeyPolicy, PKey, SSHClient, SSHConfig, SSHException
 
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
+from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
 from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge
 from mesosctl.transport.login import Keyring, OneKey, SshLogin, WithoutClusterKey
 from mesosctl.transport.session import (
