@@ -14,6 +14,7 @@ from tests.bench import (
     allocator,
     app,
     beside_nomad,
+    controllers,
     failover,
     fake_ssh_hosts,
     growth,
@@ -167,3 +168,9 @@ def test_programs_until_they_listen(tmp_path: Path) -> None:
 def test_export_of_a_volume_beside_tar(tmp_path: Path) -> None:
     taken = volume_export.samples(tmp_path, 10**7, rounds=1)
     assert volume_export.table(10**7, taken).count("volume export") == 2
+
+
+@needs_root
+def test_both_controllers_bring_requests_to_new_tasks_and_apps() -> None:
+    rows = [controllers.measure(kind, 2, 1) for kind in (controllers.IngressUnderTest, controllers.NamesUnderTest)]
+    assert [line.split(" | ")[0] for line in controllers.table(rows).splitlines()[2:]] == ["| ingress", "| names"]
