@@ -18,6 +18,7 @@ from mesosctl.runtime.master.draining import Draining
 from mesosctl.runtime.master.offers import Offers
 from mesosctl.runtime.master.records import RegisteredAgent as AgentRecord
 from mesosctl.runtime.protocol.executor import Event
+from tests.unit.simulation import trouble
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.masters import MasterProcess
 
@@ -63,6 +64,9 @@ def agents_are_admitted_before_the_registry_holds_them(patch: pytest.MonkeyPatch
 def gone_agents_are_forgotten_by_the_next_master(patch: pytest.MonkeyPatch) -> None:
     recover = Draining.recover
     patch.setattr(Draining, "recover", lambda self: (recover(self), self._state.gone.clear()))
+    # It takes both in a row, which the usual weights produce only after hundreds of runs.
+    patch.setitem(trouble._WEIGHTS, trouble._mark_gone, 4)
+    patch.setitem(trouble._WEIGHTS, trouble._kill_master, 6)
 
 
 def nobody_sees_that_an_agent_is_drained(patch: pytest.MonkeyPatch) -> None:
