@@ -13,6 +13,7 @@ from mesosctl.clients.specs import has_volumes
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.marathon_model.answers.residents import Resident
+from mesosctl.marathon_model.volume_names import volume_name_for
 from mesosctl.model import Host
 from mesosctl.operations import volume_file
 from mesosctl.operations.base import Operation, Outcome, Plan
@@ -36,7 +37,7 @@ class VolumeChoice:
     def among(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
         """None if the owner has no volume. Raises RefusedError unless exactly one of its volumes is meant."""
         owned = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
-        named = [volume for volume in owned if self.name in ("", volume.container_path, volume_name(volume))]
+        named = [volume for volume in owned if not self.name or self._is_name_of(volume)]
         if len(named) == 1:
             return named[0]
         if not owned:
@@ -48,6 +49,10 @@ class VolumeChoice:
             f"{self.owner} has {len(named)} volumes" if named else f"{self.owner} has no volume {self.name}",
             fix=f"choose one with --volume and --limit, or give its id in place of the app:{choices}",
         )
+
+    def _is_name_of(self, volume: StoredVolume) -> bool:
+        """Agents know a volume with an absolute path only by the name that Marathon derives from it."""
+        return not {self.name, volume_name_for(self.name)}.isdisjoint((volume.container_path, volume_name(volume)))
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -40,10 +40,10 @@ def marathon(monkeypatch):
 
 @pytest.mark.parametrize(
     ("words", "chosen"),
-    [("db --volume logs", live(name="logs")), (live(number=2).id, live(number=2)), ("e1", trashed())],
+    [("db --volume /var/log", live(name="var-log")), (live(number=2).id, live(number=2)), ("e1", trashed())],
 )
 def test_an_export_finds_its_volume(mesosctl, agents, marathon, words, chosen):  # noqa: F811
-    report(agents, live(), live(name="logs"), live(number=2), trashed())
+    report(agents, live(), live(name="var-log"), live(number=2), trashed())
     (volume,) = json.loads(mesosctl(f"volume export {words} db.tar -n -o json", 2).out)["volumes"]
     assert volume["path"] == chosen.path
     assert not Path("db.tar").exists()
