@@ -150,12 +150,18 @@ may_restart() {
 	[ "$2" != 0 ] && ! is_invoked "$1"
 }
 
+# is_settled NAME: succeeds if systemd's files show that a unit runs, is enabled, is not masked, and needs no restart. Asking
+# systemd costs as much as ten other processes.
+is_settled() {
+	is_invoked "$1" && [ -f "/etc/systemd/system/multi-user.target.wants/$1.service" ] &&
+		[ ! -L "/etc/systemd/system/$1.service" ] && [ ! -L "/run/systemd/system/$1.service" ] && ! may_restart "$1" 0
+}
+
 # service INDEX NAME MANAGER READY SECONDS OPTIONAL RESTART START MEMBER LOG NEEDS PORT: the head of a dry run sets
 # only_restarts if nothing else is of interest.
 service() {
 	if [ -n "${only_restarts-}" ] && [ -z "$9" ] && ! may_restart "$2" "${12}"; then say "$1" ok; return; fi
-	if [ "$6" = 1 ] && is_invoked "$2" && ! may_restart "$2" 0; then say "$1" ok; return; fi
-	unit "$2" "$3"
+	if is_settled "$2"; then loaded=1 active=1 enabled=1 stale=; else unit "$2" "$3"; fi
 	_others=
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
 	if [ -z "$loaded" ] && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then

@@ -429,6 +429,9 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
         assert box.statuses(service_example("2"), APPLY) == ["ok", "ok", "changed"]
         assert process() != first
         assert box.sh("cat /srv/t/read; systemctl is-enabled testd") == "2enabled\n"
+        for drift, repair in (("disable", "enable"), ("stop", "start")):
+            box.sh(f"systemctl {drift} testd")
+            assert box.run(service_example("2"), APPLY).results[2].message == repair
         assert box.statuses(service_example("2"), REVERT) == ["changed"] * 3
         assert box.sh("systemctl is-active testd || true") == "inactive\n"
     finally:
