@@ -34,7 +34,7 @@ from mesosctl.facts import (
 )
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import Lock, assemble, without_comments
+from mesosctl.resources.program import Lock, assemble, unindented, without_comments
 from mesosctl.resources.reader import Awaited, unheard
 from mesosctl.tasks import certificate_expiry, ports
 from mesosctl.tasks.components import COMPONENTS
@@ -103,11 +103,8 @@ def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, dee
 @functools.cache
 def _script() -> str:
     folder = importlib.resources.files(facts)
-    return without_comments(
-        "".join(
-            folder.joinpath(f"{name}.sh").read_text() for name in ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
-        )
-    )
+    names = ("host", "ownership", "firewall", *TOPICS, *IDENTITY)
+    return unindented(without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in names)))
 
 
 class FactsReader(PrintedValues):

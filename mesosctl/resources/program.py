@@ -157,12 +157,17 @@ def without_comments(script: str) -> str:
     return re.sub(r"(?m)^[ \t]*(#.*)?\n", "", script)
 
 
+def unindented(script: str) -> str:
+    """A script without the tabs that begin its lines, which need not be sent. No quoted text may depend on them."""
+    return re.sub(r"(?m)^\t+", "", script)
+
+
 @functools.cache
 def _library() -> tuple[str, dict[str, str]]:
     """The statements of the prelude, and the definitions of its functions by name."""
     folder = importlib.resources.files(__package__)
     text = without_comments("".join(folder.joinpath(f"{name}.sh").read_text() for name in PARTS))
-    return _FUNCTION.sub("", text), {match[1]: match[0] for match in _FUNCTION.finditer(text)}
+    return _FUNCTION.sub("", text), {match[1]: unindented(match[0]) for match in _FUNCTION.finditer(text)}
 
 
 @functools.lru_cache(maxsize=1024)  # most steps are the same on many hosts
