@@ -40,9 +40,9 @@ class Cost:
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=490, sessions=1, sent=460_000),
-    ("plan",): Cost(processes=345, sessions=1, sent=290_000),
-    ("status",): Cost(processes=270, sessions=1, sent=19_000),
+    ("bootstrap", "--yes"): Cost(processes=290, sessions=1, sent=445_000),
+    ("plan",): Cost(processes=215, sessions=1, sent=298_000),
+    ("status",): Cost(processes=195, sessions=1, sent=17_000),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
 
