@@ -59,6 +59,7 @@ lint: $(VENV)/.ready
 bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfra and plain ssh, and that of the runtime
 	python3 -m venv $(VENV)/peers
 	$(VENV)/peers/bin/pip install --quiet 'ansible-core>=2.17' 'pyinfra>=3.0'
+	$(BIN)/python -m tests.bench.cluster --json bench-cluster.json
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
 	$(BIN)/python -m tests.bench.growth
 
