@@ -19,6 +19,9 @@ printf '%s\n' "$shared" | while read -r path; do
 	mount --bind "$path" "$root$path"
 done
 
+# No essential package has these.
+for tool in mount umount; do ln -sf /bin/busybox "$root/usr/bin/$tool"; done
+
 ip link set lo up
 printf '127.0.0.1 localhost %s\n::1 localhost\n' "$(uname -n)" >"$root/etc/hosts"
 echo 'nameserver 127.0.0.1' >"$root/etc/resolv.conf"
