@@ -58,7 +58,8 @@ MANAGERS = {
             "/etc/systemd/system/NetworkManager.service.d/lab.conf": WITHOUT_UDEV,
             # Elsewhere a rule of udev keeps it away from virtual Ethernet devices.
             "/etc/NetworkManager/conf.d/lab.conf": "[main]\nrc-manager=file\n[keyfile]\n"
-            "unmanaged-devices=driver:veth,except:interface-name:eth0\n[device]\nkeep-configuration=no\n",
+            "unmanaged-devices=driver:veth,except:interface-name:eth0\n"
+            "[device-eth0]\nmatch-device=interface-name:eth0\nkeep-configuration=no\n",
             "/etc/NetworkManager/system-connections/lab.nmconnection": "[connection]\nid=lab\ntype=ethernet\n"
             "interface-name=eth0\n[ipv4]\nmethod=manual\naddress1={address},{gateway}\ndns={server}\n"
             "dns-search=corp.example\n[ipv6]\nmethod=ignore\n",
