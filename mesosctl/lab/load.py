@@ -41,9 +41,9 @@ def _source(docker: DockerEngine, image: str, progress: Progress) -> str:
     if docker.run("images", "--quiet", image):
         return image
     if image != NGINX:
-        raise UsageError(
-            f"this machine's Docker engine has no image {image}", fix="docker pull or docker build it first"
-        )
+        engine = f", with DOCKER_HOST={docker.socket}" if docker.socket else ""
+        fix = f"docker pull or docker build it first{engine}"
+        raise UsageError(f"this machine's Docker engine has no image {image}", fix=fix)
     with locked("labs", lambda: progress("waiting for another lab")):
         return ensure_nginx(docker, progress)
 

@@ -124,7 +124,7 @@ def fill_volume(
         ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
         if ended.exit_status == NO_ROOM:
             raise MesosctlError(
-                f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB beside its present data",
+                f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB next to its present data",
                 where=volume.host,
                 fix="the volume is unchanged. Free some space, for example with mesosctl volume purge",
             )

@@ -103,7 +103,8 @@ def test_an_operation_fails_if_a_url_is_no_longer_served(workload):
 
 def test_an_ingress_that_does_not_report_is_a_warning(workload):
     url = workload.apps["/web"]["diagnosis"]["urls"][0]
-    [warning] = run(Change(lambda: url.update(state="unknown", message="it does not report")))
+    waiting, warning = run(Change(lambda: url.update(state="unknown", message="it does not report")))
+    assert "Waiting up to" in waiting
     assert "cannot tell whether these are still served" in warning
 
 

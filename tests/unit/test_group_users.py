@@ -61,7 +61,7 @@ def test_each_top_level_group_has_a_valid_account_of_its_own() -> None:
 )
 def test_deploy_runs_only_as_its_groups_account(group: str, id: str, user: str | None, is_allowed: bool) -> None:
     app = parse_app({"id": id, "cmd": "x", "user": user})
-    assert (not rights._privileges(LoginEntry("ci", "deploy", (group,)), app, USERS)) is is_allowed
+    assert (not rights.privileges_for(LoginEntry("ci", "deploy", (group,)), app, USERS)) is is_allowed
 
 
 def test_agents_and_marathon_get_the_flags_only_if_the_inventory_asks(tmp_path: Path) -> None:

@@ -29,6 +29,8 @@ OUTSIDE_SANDBOXES = {
 CALLS_OUTSIDE_SANDBOXES = {
     "agent/environment": {"new.write_bytes", "Path(file).read_bytes"},
     "agent/nested/containers": {"open(os.devnull"},
+    "agent/stranded_data": {"mark.touch"},
+    "agent/volume_owner": {"os.open(name, os.O_PATH | os.O_NOFOLLOW"},  # it can neither block nor read
     "executor/agent_link": {"open(environment[TLS_NOW]"},
     "executor/fork_server": {"os.open(os.devnull", "os.chdir(sandbox)"},
 }
