@@ -208,7 +208,12 @@ def _head(resources: Sequence[Resource]) -> str:
 
 
 def _companions(first: Packages, later: Sequence[Resource]) -> str:
-    """Further arguments of `packages`: the later packages that can share its transaction."""
+    """Further arguments of `packages`: the later packages that can share its transaction.
+
+    With dnf, Python may upgrade OpenSSL and break sshd. That must not happen before earlier resources have succeeded.
+    """
+    if first.manager != "apt":
+        return ""
     source = (first.manager, first.proxy, first.local_source)
     return "".join(
         f" {_words(' '.join(item.names), _services(item))}"
