@@ -197,7 +197,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         try:
             with self.meter(volume.app or volume.id, size) as on_progress:
                 filled = fill_volume(context, volume, counted(self.source.chunks(), on_progress), size=size)
-        except RefusedError as error:  # the instance has been stopped for it, so this is no mere refusal
+        except RefusedError as error:  # the instance has been stopped for it, so something has changed
             raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
         assert self.source.summary
         return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)

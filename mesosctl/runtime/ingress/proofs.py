@@ -1,6 +1,6 @@
 """Tries host names as a client does: with a handshake and a request to the running HAProxy.
 
-The controller does that after each change, without troubling any task. `--probe` goes on to a task of each name.
+The controller does that after each change, without troubling any task. `--probe` also reaches a task of each name.
 """
 
 from __future__ import annotations

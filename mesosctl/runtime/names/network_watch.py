@@ -45,7 +45,7 @@ class NetworkWatch:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
 
     async def look(self, bridge_networks: Sequence[str], *, has_vips: bool) -> None:
-        """Raises FileNotFoundError if the namespace is gone: HAProxy has to start anew in another."""
+        """Raises FileNotFoundError if the namespace is gone: HAProxy has to restart in another."""
         namespace = self._settings.namespace
         if namespace and not os.path.exists(f"/run/netns/{namespace}"):
             raise FileNotFoundError(f"the network namespace {namespace} has been deleted")

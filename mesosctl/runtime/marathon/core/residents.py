@@ -60,7 +60,7 @@ class ResidentInstances:
         self._leases: dict[str, Timer] = {}
 
     def resume(self, instance: Instance) -> None:
-        """Continue with an instance from the store. Its lease begins anew, because the leaders' clocks may differ."""
+        """Continue with an instance from the store. Its lease starts again, because the leaders' clocks may differ."""
         if instance.hold:
             self._renew(instance.id, instance.hold)
             self._kill_if_held(instance.id)
