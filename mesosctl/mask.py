@@ -11,7 +11,7 @@ import threading
 from urllib.parse import quote
 
 from mesosctl.model import Cluster
-from mesosctl.settings.secrets import masks
+from mesosctl.settings.references import masks
 
 HIDDEN = "********"
 

@@ -15,8 +15,8 @@ HOST_FIXTURES = {"make_lab", "plain_host", "untouched", "browser_page"}
 SHARED = {
     "untouched": ("cluster/test_bootstrap", "cluster/test_marathon", "cluster/test_mesos", "cluster/test_verify"),
     "plain_host": (
-        "integration/test_guards_hosts",
-        "integration/test_guards_zookeeper_hosts",
+        "integration/test_safety_checks_hosts",
+        "integration/test_safety_checks_zookeeper_hosts",
         "integration/test_resources",
     ),
     "docker_engine": (

@@ -23,7 +23,7 @@ from mesosctl.model import Cluster, Host, Role, learned, origins
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.operations import key_files as keys
-from mesosctl.operations import refusals, removals, secret_key_file
+from mesosctl.operations import package_removals, refusals, secret_key_file
 from mesosctl.operations.workflow import refuse
 from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
@@ -192,9 +192,9 @@ class HostComponents:
     def _facts(self, names: Sequence[str]) -> Facts:
         """The host's facts, with the packages that an installation would remove."""
         facts = gather(self._cluster, self._host, self._execute, occupants=True)
-        software = [tasks.module_of(name) for name in names if name in removals.SOFTWARE.components]
+        software = [tasks.module_of(name) for name in names if name in package_removals.SOFTWARE.components]
         resources = [item for module in software for item in module.resources(self._cluster, self._host, facts)]
-        return replace(facts, packages=removals.foresee(self._host, resources, self._execute))
+        return replace(facts, packages=package_removals.foresee(self._host, resources, self._execute))
 
     def _prepared(self, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
         """The cluster with its keys and the files to install, which are created first if they are missing.

@@ -16,7 +16,7 @@ from mesosctl.model import GIVEN_ROLES, Cluster, Host, Secret
 from mesosctl.model.known_hosts import known_name
 from mesosctl.model.state import ClusterState
 from mesosctl.private_files import state_folder, write_private
-from mesosctl.settings.secrets import resolve
+from mesosctl.settings.references import resolve
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, destination
 from mesosctl.transport.host_keys import TrustedKeys

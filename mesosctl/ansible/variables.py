@@ -25,7 +25,7 @@ from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import Problem, printable
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.secrets import PLAIN_TEXT
+from mesosctl.settings.references import PLAIN_TEXT
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.text import plural
 

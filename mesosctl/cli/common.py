@@ -5,13 +5,13 @@ from __future__ import annotations
 import functools
 import sys
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any, TypeVar
 
 import click
 
-from mesosctl.cli.layout import columns
-from mesosctl.errors import ExitCode, RefusedError, UsageError
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.frozen import frozen
 from mesosctl.inventory.find import find_inventory
 
@@ -156,9 +156,20 @@ def run_options_without(*names: str) -> Callable[[Function], Function]:
     return decorate
 
 
-def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
-    from mesosctl.cli.completion import limit_words
+def limit_words(named: str | None, incomplete: str) -> list[str]:
+    """Completions for --limit: hosts, roles and stages of the inventory."""
+    from mesosctl.inventory.load import load_inventory
+    from mesosctl.model import Role
+    from mesosctl.tasks import STAGES
 
+    names = [*Role, *(stage.name for stage in STAGES)]
+    with suppress(MesosctlError):  # the command itself will say what is wrong
+        names = [host.name for host in load_inventory(find_inventory(named), require_secrets=False).hosts] + names
+    head, comma, last = incomplete.rpartition(",")
+    return [f"{head}{comma}{name}" for name in dict.fromkeys(names) if name.startswith(last)]
+
+
+def _complete_limit(ctx: click.Context, param: click.Parameter, incomplete: str) -> list[str]:
     # click stops parsing at an incomplete option, and leaves the arguments after it in `args`
     named = ctx.meta.get(_META) or next(iter(ctx.args), None)
     return limit_words(named, incomplete)
@@ -282,5 +293,7 @@ def treat_termination_as_interrupt() -> None:
 
 def table(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> None:
     """Print rows as columns; the first row is the heading. See `layout.columns`."""
+    from mesosctl.cli.layout import columns  # not every command prints a table
+
     for line in columns(rows, fold):
         click.echo(line)

@@ -84,7 +84,7 @@ def add(field: str, **item: object) -> dict[str, object]:
 
 def add_run(report: Report, *, writes: bool) -> None:
     """Append a run on hosts to `runs`. Plans count only in a dry run: otherwise the real run follows."""
-    from mesosctl.cli import summary
+    from mesosctl.cli.output import summary
 
     document = _document()
     if document and (writes or document["dry_run"]):

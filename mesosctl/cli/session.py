@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.cli import changes, display, outcome, summary
+from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions, about, confirm, name_cluster
+from mesosctl.cli.output import changes, display, summary
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
 from mesosctl.engine.step import Step

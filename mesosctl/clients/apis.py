@@ -105,7 +105,7 @@ class ClusterApis:
         from mesosctl.clients import endpoints
 
         if not self._ca_file:
-            endpoints.require_secrets(self.cluster)
+            endpoints.require_vault(self.cluster)
         dial = self._forwarder.dial if self._forwarder else None
         authorities = endpoints.authorities(self.cluster)
         advice = {} if self._ca_file else endpoints.advice(self.cluster)

@@ -42,7 +42,7 @@ def authorities(cluster: Cluster | None) -> str:
     return (cluster and cluster.mesos.tls and cluster.mesos.tls.ca) or ""
 
 
-def require_secrets(cluster: Cluster) -> None:
+def require_vault(cluster: Cluster) -> None:
     """Raise MesosctlError if the cluster is secured, and this machine has nothing to verify its servers with."""
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(

@@ -23,8 +23,8 @@ from mesosctl.facts import Facts
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
-from mesosctl.tasks.proxy import no_proxy
-from mesosctl.tasks.proxy.url import with_login
+from mesosctl.tasks import no_proxy
+from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release
 
 TIMEOUT = 60

@@ -2,16 +2,15 @@
 
 from __future__ import annotations
 
-from mesosctl.engine.probe import script
+from mesosctl.engine.scripts import script
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File
-from mesosctl.tasks import certificate_expiry, components, ports
+from mesosctl.tasks import certificate_expiry, components, ports, proxy_url
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.proxy import tools as proxy
-from mesosctl.tasks.proxy import url as proxy_url
 from mesosctl.templates.filters import sh
 
 
@@ -26,7 +25,7 @@ def program(cluster: Cluster, host: Host) -> str:
     installed = interpreter.question() + certificate_expiry.question(cluster)
     return (
         installed
-        + script("engine/room.sh", {})
+        + script("engine/free_space.sh", {})
         + script(
             "engine/deep_facts.sh",
             {

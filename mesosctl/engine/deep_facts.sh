@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2016,SC2154
 # The part of the preflight check that looks at more than files: the room for data, who keeps the
 # clock, how the other hosts are reached by name and port, and whether the package sources can be fetched from. It follows
-# facts/host.sh and room.sh.
+# facts/host.sh and free_space.sh.
 # The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
 # text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), proxy_ca (certificates),
 # repositories (addresses besides the host's own

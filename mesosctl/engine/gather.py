@@ -15,9 +15,9 @@ import time
 
 from mesosctl import facts
 from mesosctl.engine import deep_facts
+from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.failure_causes import lost, why_not_locked
 from mesosctl.engine.host_program import Execute
-from mesosctl.engine.occupants import with_occupants
 from mesosctl.facts import (
     Facts,
     ListeningPort,

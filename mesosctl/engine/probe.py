@@ -1,18 +1,14 @@
-"""Runs small read-only programs on the hosts, and reads their answers: keyed lines `NONCE KEY VALUE`.
-
-The programs are `*.sh` files next to the modules that use them; they print their lines with `tell KEY VALUE`.
-"""
+"""Runs small read-only programs on the hosts, and reads their answers: keyed lines `NONCE KEY VALUE`."""
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
 import secrets
-import shlex
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, TypeVar
 
+from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
 from mesosctl.resources.program import assemble
@@ -20,21 +16,8 @@ from mesosctl.resources.program import assemble
 if TYPE_CHECKING:
     from mesosctl.engine.run import Run
 
-TELL = """tell() { printf '%s %s %s\\n' "$n" "$1" "$2"; }\n"""
-
 
 Kind = TypeVar("Kind", bound=PrintedValues)
-
-
-def script(name: str, variables: Mapping[str, str]) -> str:
-    """The text of a program, by its path in the package, preceded by its variables."""
-    head = "".join(f"{key}={shlex.quote(value)}\n" for key, value in variables.items())
-    return head + _text(name)
-
-
-@functools.cache
-def _text(name: str) -> str:
-    return importlib.resources.files("mesosctl").joinpath(name).read_text()
 
 
 def ask(
@@ -59,3 +42,15 @@ def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *
     if not answer.complete:
         raise lost(host.name)
     return answer
+
+
+def gather_occupants(run: Run) -> None:
+    """Add the occupants to the facts of a run's hosts."""
+
+    def work(host: Host) -> None:
+        def execute(program: str, on_line: Callable[[str], None]) -> None:
+            run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
+
+        run.facts[host.name] = with_occupants(run.cluster, host, run.facts[host.name], execute)
+
+    run.on_hosts("facts", run.alive, work, told=False)

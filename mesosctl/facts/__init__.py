@@ -21,7 +21,7 @@ from mesosctl.model.expiry import Expiry
 
 @frozen(kw_only=True)
 class PackageFacts:
-    """The effect on other packages of installing the missing ones. `mesosctl.operations.removals` asks for it."""
+    """The effect on other packages of installing the missing ones. `operations.package_removals` asks for it."""
 
     removed: tuple[str, ...] = ()
     """Installed packages that would be removed."""

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 
 
 class IpRoute(NamedTuple):

@@ -1,6 +1,6 @@
 # Facts about a host's addresses and routes; read by network.py. See host.sh for tell and note.
 # The head of the program sets has_names, own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
-# new_bridge is set for a run that may start Docker (engine/occupants.py).
+# new_bridge is set for a run that may start Docker (engine/claim_conflicts.py).
 # shellcheck disable=SC2086 # lists of words
 set -- ${SSH_CONNECTION:-}
 if [ "$deep" != 1 ] && [ "${3:-}" = "$own_address" ]; then

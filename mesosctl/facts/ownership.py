@@ -1,6 +1,6 @@
 """What on a host is mesosctl's by record, and what else is in the places that a run would take.
 
-`facts/ownership.sh` collects the records. The occupants take a second program (`mesosctl.engine.occupants`).
+`facts/ownership.sh` collects the records. The occupants take a second program (`mesosctl.engine.claim_conflicts`).
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
 # What mesosctl has on record, and which ports are in use; read by ownership.py. See host.sh for note. The head sets ports:
-# words `PORT:SERVICE`. occupants.sh looks at whatever this cannot prove to be ours.
+# words `PORT:SERVICE`. claim_conflicts.sh looks at whatever this cannot prove to be ours.
 
 # has_unit SERVICE: whether mesosctl has written its unit or init script.
 has_unit() {

@@ -84,7 +84,7 @@ def probe_over(
     info = {"name": NAME, "user": cluster.hardening.task_user or cluster.marathon.flags.get("mesos_user", "root")}
     pool = ThreadPoolExecutor(_THREADS)
     try:
-        endpoints.require_secrets(cluster)
+        endpoints.require_vault(cluster)
         with TransientFramework(connect, urls, info | ({"principal": login.user} if login else {})) as framework:
             registered = Master(connect, [framework.leader]).agents()
             tasks = [_task(cluster, host, registered) for host in agents]

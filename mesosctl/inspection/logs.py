@@ -12,8 +12,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 
-from mesosctl.engine.probe import ask_one, script
+from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.errors import UsageError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host

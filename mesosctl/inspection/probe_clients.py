@@ -10,7 +10,7 @@ import shlex
 from dataclasses import dataclass
 from enum import StrEnum
 
-from mesosctl.engine.probe import script
+from mesosctl.engine.scripts import script
 from mesosctl.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments

@@ -13,13 +13,14 @@ from dataclasses import asdict
 from urllib.parse import unquote
 from xml.etree import ElementTree
 
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.model import Cluster, Host, Proxy, Role
 from mesosctl.tasks.proxy import maven, tools
-from mesosctl.tasks.proxy.url import with_login
+from mesosctl.tasks.proxy_url import with_login
 
 VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
 APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)

@@ -13,13 +13,14 @@ from dataclasses import dataclass
 from enum import StrEnum
 from urllib.parse import urlsplit
 
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import go_proxy
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import bracketed, is_address
-from mesosctl.tasks.proxy import no_proxy
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
 """External addresses; nothing is sent there."""

@@ -11,11 +11,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from xml.etree import ElementTree
 
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
-from mesosctl.tasks.proxy import maven, no_proxy
+from mesosctl.tasks import no_proxy
+from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.proxy import tools as proxy
 
 HIDDEN = "***"

@@ -10,12 +10,13 @@ import base64
 import shlex
 from collections.abc import Sequence
 
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyTrial, TrialResult
 from mesosctl.model import Host, Proxy, ProxyUrl
-from mesosctl.tasks.proxy.url import login
+from mesosctl.tasks.proxy_url import login
 
 TARGET = "mesosctl.invalid"
 SECONDS = 15

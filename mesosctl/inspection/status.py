@@ -13,8 +13,9 @@ from typing import Any
 from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.engine.deep_facts import data_folders
 from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters
 from mesosctl.inspection.disasters import Disaster
@@ -138,7 +139,7 @@ def gather(run: Run) -> ClusterStatus:
         }
         questions = [component.probe.ask(cluster, host) for component in present]
         questions += [interpreter.question(), certificate_expiry.question(cluster), control_machine.question(cluster)]
-        of_services = script("engine/room.sh", {}) + script("inspection/status.sh", variables)
+        of_services = script("engine/free_space.sh", {}) + script("inspection/status.sh", variables)
         return "".join((without_comments(of_services), *questions))
 
     answers = ask(run, "status", body)

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# The state of the cluster's services on a host, and what keeps them from their work. It follows room.sh. The head sets
+# The state of the cluster's services on a host, and what keeps them from their work. It follows free_space.sh. The head sets
 # services (the name of each unit or script, and its log file), data_folders (a line each), release (the link to the
 # release of Mesos in use), former_release (the one from before an upgrade that can be rolled back) and prefix (where other
 # programs of Mesos are).

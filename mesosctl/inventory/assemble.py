@@ -18,8 +18,8 @@ from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import ANY, SettingsReader
-from mesosctl.settings.secrets import named_file
-from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.settings.references import named_file
+from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.text import read_text
 
 HOST = "{host}"

@@ -17,8 +17,8 @@ from mesosctl.model.distribution import Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import Severity, nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
-from mesosctl.tasks.ingress.settings import Ingress
-from mesosctl.tasks.monitoring.settings import Monitoring
+from mesosctl.tasks.sections.ingress import Ingress
+from mesosctl.tasks.sections.monitoring import Monitoring
 
 _VOLATILE = ("/tmp", "/run", "/var/run", "/dev/shm")
 _SYSTEM = (

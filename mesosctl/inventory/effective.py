@@ -14,7 +14,7 @@ from mesosctl.inventory.yaml_text import flow
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, ProxyUrl, Secret
 from mesosctl.settings.reader import KeyPath
-from mesosctl.settings.secrets import LITERAL, holds_secret
+from mesosctl.settings.references import LITERAL, holds_secret
 from mesosctl.settings.section import Section
 
 _HIDDEN = "***"

@@ -6,7 +6,7 @@ from mesosctl.inventory.server_certificates import chain_flaw
 from mesosctl.model import Cluster, Role
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import SettingsReader
-from mesosctl.tasks.ingress.settings import LETS_ENCRYPT, Ingress
+from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
 
 _DUPLICATES_A_WEEK = 5
 

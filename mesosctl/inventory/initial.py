@@ -24,7 +24,7 @@ from mesosctl.settings import host_entry
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
-from mesosctl.tasks.ingress.settings import SETTINGS as INGRESS
+from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
 
 _ENSEMBLE = 3
 """Hosts that each run ZooKeeper, a master and Marathon, if there are that many."""

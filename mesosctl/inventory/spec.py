@@ -17,11 +17,11 @@ from mesosctl.settings import flags
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import KINDS, FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Choice, Either, Integer, ListOf, MapOf, Number, Text
-from mesosctl.settings.secrets import SECRET, MarathonFlagValue
+from mesosctl.settings.references import SECRET, MarathonFlagValue
 from mesosctl.settings.section import REQUIRED, Key, Overrides, Section, Variants
 from mesosctl.settings.tarball import EMPTY_SHA256, TARBALL
-from mesosctl.tasks.ingress.settings import SETTINGS as INGRESS
-from mesosctl.tasks.monitoring.settings import SETTINGS as MONITORING
+from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
+from mesosctl.tasks.sections.monitoring import SETTINGS as MONITORING
 
 MEGABYTES = Integer(64, 1_048_576)
 COUNT = Integer(1, 1_000_000_000)

@@ -11,7 +11,7 @@ from mesosctl.settings import formats as form
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import BOOLEAN, ListOf, Text
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.settings.secrets import SECRET, literal
+from mesosctl.settings.references import SECRET, literal
 from mesosctl.settings.section import Abbreviated, Key, Section
 
 _SEPARATE_LOGIN = "proxy: {http: URL, https: URL, username: NAME, password: env:NAME}, without a login in the URLs"

@@ -15,8 +15,8 @@ from typing import Any, TypeVar
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
-from mesosctl.model.once import once_per_cluster
 from mesosctl.model.origins import Origins
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users

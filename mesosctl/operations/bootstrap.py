@@ -9,9 +9,9 @@ from mesosctl.model import Host
 from mesosctl.operations import agent_logins, hooks, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
+from mesosctl.operations.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import data_intact
 from mesosctl.operations.refusals import refuse
-from mesosctl.operations.removals import SOFTWARE
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode

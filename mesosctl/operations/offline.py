@@ -22,15 +22,16 @@ from mesosctl.distribution import bundled, tarball
 from mesosctl.distribution.offline import contents, dnf, requirements
 from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, TargetSystem
 from mesosctl.distribution.offline.images import LAYERS
-from mesosctl.engine.probe import ask_one, script
+from mesosctl.engine.probe import ask_one
 from mesosctl.engine.run import FACTS_STAGE, Run
+from mesosctl.engine.scripts import script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.check import CheckResult, CheckSeverity
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import removals
+from mesosctl.operations import package_removals
 from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
@@ -132,7 +133,7 @@ class BundleSource:
         """
         self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
         self._conflicts = False
-        installs = removals.SOFTWARE.name in (step.stage.name for step in steps)
+        installs = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
         wanted = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
         if not installs and not any(wanted.values()):
             return
@@ -162,7 +163,7 @@ class BundleSource:
             answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
             self._read(host, system, wanted[host.name], answer)
             self.needs[host.name].runs_images = runs_images
-            run.facts[host.name] = replace(facts, packages=removals.read(answer))
+            run.facts[host.name] = replace(facts, packages=package_removals.read(answer))
 
         hosts = [host for host in run.alive if installs or wanted[host.name]]
         if self._indices:
@@ -205,7 +206,7 @@ class BundleSource:
         return (
             script("operations/offline.sh", {})
             + script("operations/offline_look.sh", look)
-            + script("operations/removals.sh", {"manager": system.manager, "names": " ".join(names)})
+            + script("operations/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
         )
 
     def _read(

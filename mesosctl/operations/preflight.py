@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.facts import Facts
 from mesosctl.inspection import proxy_trial
 from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, safety
-from mesosctl.operations import removals
+from mesosctl.operations import package_removals
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import steps_for
@@ -38,7 +38,7 @@ def check_hosts(context: Context) -> Preflight:
         if source:
             source.survey(run, steps_for(context.limit))
         else:
-            removals.gather_packages(run)
+            package_removals.gather_packages(run)
     results = findings(context.cluster, run.facts, run.report.failures, unchecked)
     return Preflight([source.finding(result) for result in results] if source else results, run.facts)
 

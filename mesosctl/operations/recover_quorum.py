@@ -15,18 +15,19 @@ from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine import probe
+from mesosctl.engine.scripts import script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import losses, remove, services, volume_moves
+from mesosctl.operations import orphaned_workloads, remove, services, volume_moves
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.losses import Losses
+from mesosctl.operations.orphaned_workloads import Losses
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.refusals import refuse
 from mesosctl.resources.types import Command, Resource, Service
@@ -77,7 +78,7 @@ class RebuildRefusal(RefusedError):
     def __init__(self, plan: Rebuild, objection: str) -> None:
         self.plan = plan
         head = f"refused, nothing was changed. The data of {plan.newest} may lack the last changes:"
-        super().__init__(f"{head}\n{objection}", fix=losses.COPY_FIRST)
+        super().__init__(f"{head}\n{objection}", fix=orphaned_workloads.COPY_FIRST)
 
 
 class RecoverQuorum(Operation[Rebuild, Outcome]):
@@ -129,7 +130,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             after=after.cluster,
             survivors=survivors,
             resumed=resumed,
-            losses=losses.of(after, losses.ask(after), state, trees.framework_id(state)),
+            losses=orphaned_workloads.of(after, orphaned_workloads.ask(after), state, trees.framework_id(state)),
         )
         if objection := plan.losses.objection(context.accepted):
             raise RebuildRefusal(plan, objection)
@@ -153,10 +154,10 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         for host in plan.lost:
             remove.cancel_drain(after, host)
             remove.give_up_or_warn(after, host, volume_moves.hostnames(context.cluster, host))
-        losses.end_former_marathons(after, plan.losses.former_marathons)
+        orphaned_workloads.end_former_marathons(after, plan.losses.former_marathons)
         if after.cluster.keys.operator_public:  # without it, the next bootstrap updates the hosts' SSH files
             run_steps(after, [_step("access")], AGAIN)
-        losses.await_release(after, plan.losses)
+        orphaned_workloads.await_release(after, plan.losses)
         context.write_inventory(plan.inventory)
         return Outcome()
 
@@ -207,7 +208,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
 def _knocks(cluster: Cluster, lost: Sequence[Host]) -> str:
     ports = (cluster.zookeeper.client_port, cluster.zookeeper.election_port, cluster.mesos.master.port)
     lines = (f"{host.name} {host.address} {port}" for host in lost for port in (host.ssh.port, *ports))
-    return probe.script("operations/recover_quorum.sh", {"knocks": "\n".join(lines)})
+    return script("operations/recover_quorum.sh", {"knocks": "\n".join(lines)})
 
 
 def _states(servers: Context) -> dict[str, ServerState]:

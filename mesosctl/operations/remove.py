@@ -23,10 +23,10 @@ from mesosctl.operations.apps.volume_plan import VolumePlan
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
-from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.preconditions import quorum_without
 from mesosctl.operations.volume_data import Meter, unmetered
+from mesosctl.operations.workloads_at_risk import at_stake
 from mesosctl.private_files import state_folder
 from mesosctl.resources.program import APPLY, PLAN, Mode
 

@@ -25,8 +25,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import refusals, workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
-from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.keys import locked_out
+from mesosctl.operations.workloads_at_risk import at_stake
 from mesosctl.report import Report
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved

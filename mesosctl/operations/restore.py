@@ -14,14 +14,14 @@ from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
-from mesosctl.operations import losses, services
+from mesosctl.operations import orphaned_workloads, services
 from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
-from mesosctl.operations.losses import Losses, Workloads
+from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.tasks.refusal import some
@@ -117,10 +117,10 @@ class Restore(Operation[RestorePlan, Restored]):
                 filled=unfilled,
                 only_fills=True,
             )
-        workloads = losses.ask(context)
+        workloads = orphaned_workloads.ask(context)
         data = self._fitted(present, workloads)
         framework = trees.framework_after(data, present, workloads.summary)
-        on_agents = losses.of(context, workloads, data, framework, former=trees.framework_id(present))
+        on_agents = orphaned_workloads.of(context, workloads, data, framework, former=trees.framework_id(present))
         lost = trees.lost(present, self.data)
         unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(self.data).keys()
         knows_agents = trees.agents(present) or not workloads.unasked
@@ -185,7 +185,7 @@ class Restore(Operation[RestorePlan, Restored]):
         with _writing(context, "the masters' state") as zookeeper:
             trees.write_masters(zookeeper, cluster, self.data, plan.others)
         run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
-        losses.end_former_marathons(context, plan.losses.former_marathons)
+        orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
         with _writing(context, "Marathon's state") as zookeeper:
             data = self._fitted(trees.read(zookeeper, cluster), plan.workloads)
             empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
@@ -195,7 +195,7 @@ class Restore(Operation[RestorePlan, Restored]):
             )
         rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
         run_steps(context, rest, NOT_FILLED if plan.filled else NOT_STARTED)
-        losses.await_release(context, plan.losses)
+        orphaned_workloads.await_release(context, plan.losses)
         return empty
 
     def _fill(self, context: Context) -> None:
@@ -271,7 +271,7 @@ def check_lost(plan: RestorePlan, accepted: Collection[str], made: str, result: 
         fixes.append("`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now")
     if volumes := plan.losses.objection(accepted):
         reasons.append(volumes)
-        fixes.append(losses.COPY_FIRST)
+        fixes.append(orphaned_workloads.COPY_FIRST)
     if reasons:
         head = f"refused, {result}. These would be lost, as the backup of {made} lacks them or has other versions:"
         raise RestoreRefusal(plan, "\n".join([head, *reasons]), fix="\n  ".join(fixes) or "run them again afterwards")

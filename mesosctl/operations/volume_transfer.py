@@ -18,11 +18,11 @@ from mesosctl.model import Host
 from mesosctl.operations import volume_file
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.holdings import at_stake
 from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
 from mesosctl.operations.volume_file import FileSummary, TarSource, TarTarget
 from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.volumes import measured_holdings, require_reports, volume_name
+from mesosctl.operations.workloads_at_risk import at_stake
 
 
 @dataclass(frozen=True, slots=True)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
-from mesosctl.operations import losses, services
+from mesosctl.operations import orphaned_workloads, services
 from mesosctl.operations.backup import znodes
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
@@ -50,7 +50,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
                 "there is no sign that ZooKeeper has lost its data; nothing was changed",
                 fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",
             )
-        workloads = losses.ask(context)
+        workloads = orphaned_workloads.ask(context)
 
         def is_former(framework_id: str) -> bool:
             return framework_id in abandoned or (bool(is_lost) and (not current or framework_id not in ("", current)))
@@ -77,5 +77,5 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
                 node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE
                 zookeeper.put(node, " ".join(plan.abandoned).encode())
         if self.end_tasks:
-            losses.end_former_marathons(context, sorted({task.framework_id for task in plan.tasks}))
+            orphaned_workloads.end_former_marathons(context, sorted({task.framework_id for task in plan.tasks}))
         return Outcome()

@@ -9,14 +9,14 @@ from typing import Protocol
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
-from mesosctl.engine.occupants import gather_occupants
+from mesosctl.engine.probe import gather_occupants
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import ensemble, hooks, refusals, removals, secret_key_file
+from mesosctl.operations import ensemble, hooks, package_removals, refusals, secret_key_file
 from mesosctl.operations import key_files as keys
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
@@ -90,10 +90,10 @@ def execute(
     run.gather()
     if source:
         source.gather_packages(run, steps)
-    elif guarded and removals.SOFTWARE.name in (step.stage.name for step in steps):
-        removals.gather_packages(run)
+    elif guarded and package_removals.SOFTWARE.name in (step.stage.name for step in steps):
+        package_removals.gather_packages(run)
     if not mode.write:
-        removals.announce(run)
+        package_removals.announce(run)
     others = other_members(run.cluster, run.hosts) if guarded else []
     seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
     if not guarded and any("zookeeper_service" in step.stage.components for step in steps):
@@ -182,7 +182,7 @@ def _with_secret_keys(
 
 def _wanted(step: Step, cluster: Cluster, host: Host, facts: Facts, *, joins: bool) -> list[Resource]:
     """The resources of a step on a host. With `joins` the cluster runs, so new services are started."""
-    found = removals.permitted(step.resources(cluster, host, facts), facts)
+    found = package_removals.permitted(step.resources(cluster, host, facts), facts)
     return [
         replace(item, start=True) if joins and isinstance(item, Service) and item.name not in facts.started else item
         for item in found

@@ -49,7 +49,7 @@ PARTS = (
     "package_locks",
     "packages",
     "updates",
-    "strangers",
+    "unmanaged_servers",
     "services",
     "lock",
 )

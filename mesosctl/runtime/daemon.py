@@ -15,7 +15,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 import msgspec
 
 from mesosctl.runtime.flags.base import FlagError, Flags, load, usage
-from mesosctl.runtime.url_secrets import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_secrets
 
 F = TypeVar("F", bound=Flags)
 

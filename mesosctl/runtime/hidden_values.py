@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from mesosctl.runtime.url_secrets import HIDDEN, without_url_secrets
+from mesosctl.runtime.url_credentials import HIDDEN, without_url_secrets
 
 
 class ValueKind(Enum):

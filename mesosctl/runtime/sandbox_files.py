@@ -2,7 +2,8 @@
 
 A task owns its sandbox, and can at any moment replace anything in it: by a link to a file of the host, by a pipe that
 blocks whoever opens it, or by a device. So a path is opened one name at a time without following links, nothing
-blocks, and what was opened is checked afterwards. `tests/unit/test_sandbox_files.py` finds code that goes another way.
+blocks, and what was opened is checked afterwards. `tests/unit/agent/test_sandbox_files.py` finds code that goes
+another way.
 """
 
 from __future__ import annotations

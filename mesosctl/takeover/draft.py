@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from mesosctl.inventory.spec import INVENTORY
-from mesosctl.settings.secrets import holds_secret
+from mesosctl.settings.references import holds_secret
 from mesosctl.settings.section import Section
 from mesosctl.tasks.refusal import some
 

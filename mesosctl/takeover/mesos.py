@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from mesosctl.model import Role
 from mesosctl.settings.flag_values import catalogue
 from mesosctl.settings.flags import OWNED_AGENT, OWNED_MASTER
-from mesosctl.settings.secrets import MARATHON_SECRETS, holds_secret
+from mesosctl.settings.references import MARATHON_SECRETS, holds_secret
 from mesosctl.takeover.draft import Draft, default, plain
 from mesosctl.takeover.survey import Survey
 

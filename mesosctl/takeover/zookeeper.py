@@ -7,7 +7,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts.zookeeper import Peer, ZooKeeperFacts
 from mesosctl.settings.flags import OWNED_ZOOKEEPER
-from mesosctl.settings.secrets import holds_secret
+from mesosctl.settings.references import holds_secret
 from mesosctl.takeover.draft import Draft, plain
 from mesosctl.takeover.survey import Survey
 

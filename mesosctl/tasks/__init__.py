@@ -92,7 +92,6 @@ MODULES = {
     "mesos_package": "mesos.package",
     "mesos_releases": "mesos.releases",
     "mesos_service": "mesos.service",
-    "monitoring_service": "monitoring.services",
     "names_service": "names.service",
     "proxy": "proxy.tools",
     "zookeeper": "zookeeper.configuration",

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Credentials, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
 """Package and unit of each family's usual time service."""

@@ -1,9 +1,9 @@
 """Describes a part of the stack that runs as a service: everything that the toolkit knows about it.
 
 Commands loop over `mesosctl.tasks.components.COMPONENTS` and name none of them. A new component is a module with a
-`Component`, its templates and its acceptance checks; `tests/unit/test_components.py` says what is missing. Its ports
-are in `mesosctl.tasks.ports` and its keys in `mesosctl.inventory.spec`, so that an inventory is validated without
-importing any component.
+`Component`, its templates and its acceptance checks; `tests/unit/components/test_components.py` says what is missing.
+Its ports are in `mesosctl.tasks.ports` and its keys in `mesosctl.inventory.spec`, so that an inventory is validated
+without importing any component.
 """
 
 from __future__ import annotations

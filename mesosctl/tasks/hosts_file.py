@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.templates import render

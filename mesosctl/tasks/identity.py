@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import ClusterRecord
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Resource

@@ -6,7 +6,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, Resource
 from mesosctl.tasks.mesos.python import runs_bundled
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 
 TITLE = "Java"
 

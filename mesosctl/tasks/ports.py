@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.settings.reader import KeyPath
-from mesosctl.tasks.ingress.settings import Ingress
-from mesosctl.tasks.monitoring.settings import Monitoring
+from mesosctl.tasks.sections.ingress import Ingress
+from mesosctl.tasks.sections.monitoring import Monitoring
 
 ZOOKEEPER_SETTINGS = {"secureClientPort": "ZooKeeper's TLS clients", "metricsProvider.httpPort": "ZooKeeper's metrics"}
 """Lines of zoo.cfg that open a port, with its purpose."""

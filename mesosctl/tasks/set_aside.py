@@ -8,7 +8,7 @@ import msgspec
 
 from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.report import HostFailure
-from mesosctl.tasks.ask import unpacked
+from mesosctl.tasks.local_http import unpacked
 from mesosctl.text import printable
 
 CAUSE = "set-aside"

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.ssh import NODE_KEY
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.tasks.common import User, is_address, root, user_of
 from mesosctl.templates import render

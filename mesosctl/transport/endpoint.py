@@ -13,7 +13,7 @@ from pathlib import Path
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Secret, Ssh
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.transport.ssh_config import Settings, SshConfiguration
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")

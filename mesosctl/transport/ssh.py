@@ -45,7 +45,7 @@ from mesosctl.transport.sockets import BufferedSocket, Carried, Connector, Strea
 from mesosctl.transport.ssh_errors import explain, no_program
 from mesosctl.transport.sudo import Greeting, Root, put_script
 
-Judge = Callable[[SshEndpoint, Stored, HostKey], None]
+HostKeyCheck = Callable[[SshEndpoint, Stored, HostKey], None]
 """Compares a server's key with the stored ones. Raises TransportError to reject it."""
 
 PATIENCE = (0.01, 0.03, 0.1, 0.3)
@@ -77,7 +77,7 @@ class SshTransport:
             host = replace(host, ssh=replace(host.ssh, user=endpoint.user, sudo=True))
         return SshConnection(self, host, lambda: self._open(endpoint, judge))
 
-    def show_key(self, host: Host, met: Judge) -> None:
+    def show_key(self, host: Host, met: HostKeyCheck) -> None:
         """Ask a host for its key without logging in. `met` is called with the bastions on the way, then with the host.
 
         Raises TransportError, and what `met` raises.
@@ -116,7 +116,7 @@ class SshTransport:
         for wire in wires:
             wire.close()
 
-    def _open(self, endpoint: SshEndpoint, judge: Judge) -> FabricConnection:
+    def _open(self, endpoint: SshEndpoint, judge: HostKeyCheck) -> FabricConnection:
         stored = self._trusted.stored(endpoint)
         options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring)}
         carried: Carried | None = None
@@ -161,7 +161,7 @@ class SshTransport:
         connection.transport.wire.relax()
         return connection
 
-    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: Judge) -> FabricConnection:
+    def _bastion(self, endpoint: SshEndpoint, jump: SshEndpoint, judge: HostKeyCheck) -> FabricConnection:
         """The connection to a bastion, shared by all hosts behind it, including a failure."""
         key = _identity(jump)
         with self._lock:

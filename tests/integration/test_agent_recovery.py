@@ -22,7 +22,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.log_rotation import LOGGER
 from mesosctl.runtime.agent.recovery import kill_orphans
-from mesosctl.runtime.executor.processes import kill_all
+from mesosctl.runtime.process.processes import kill_all
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.resources import Resource, Volume

@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 
 from mesosctl import dev
-from mesosctl.runtime.executor.processes import is_alive
+from mesosctl.runtime.process.processes import is_alive
 
 # Every Python of the cluster runs this first. A task whose id contains "defect" makes its executor raise.
 SITECUSTOMIZE = """

@@ -22,9 +22,9 @@ for module in pkgutil.walk_packages(mesosctl.__path__, "mesosctl."):
 TESTS = (
     "tests/integration/test_transport.py::TestSudo::test_with_password",  # paramiko, fabric
     "tests/integration/test_transport.py::TestSudo::test_put",
-    "tests/unit/test_http_files.py",  # aiohttp
-    "tests/unit/test_protocol_codec.py",  # msgspec, protobuf
-    "tests/unit/test_coordination_session.py",  # kazoo
+    "tests/unit/servers/test_http_files.py",  # aiohttp
+    "tests/unit/protocol/test_protocol_codec.py",  # msgspec, protobuf
+    "tests/unit/coordination/test_coordination_session.py",  # kazoo
 )
 
 

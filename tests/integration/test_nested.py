@@ -25,8 +25,8 @@ from mesosctl.runtime.agent.nested import NestedContainers, Surroundings, base_e
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
-from mesosctl.runtime.executor.processes import processes
 from mesosctl.runtime.http.server import application, serve
+from mesosctl.runtime.process.processes import processes
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode

@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl.distribution.offline import requirements
 from mesosctl.distribution.offline.apt import AptRoot
-from mesosctl.engine.probe import script
+from mesosctl.engine.scripts import script
 from mesosctl.errors import MesosctlError
 from tests.repositories import deb, served, sign_debs
 

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.engine.probe import TELL, script
+from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.operations import removals
+from mesosctl.operations import package_removals
 from mesosctl.resources.program import assemble
 from tests.repositories import needs_dnf, rpm_repository
 
@@ -58,7 +58,9 @@ def run(root: Path, *body: str) -> PrintedValues:
     [("python", ("openssh-server", "openssl-libs"), "3.5 9.9"), ("tar", (), "3.0 8.7")],
 )
 def test_upgrades_are_foreseen_and_made_together(root: Path, name: str, upgraded: tuple[str], versions: str) -> None:
-    foreseen = removals.read(run(root, script("operations/removals.sh", {"manager": "dnf", "names": f"{name} other"})))
+    foreseen = package_removals.read(
+        run(root, script("operations/package_removals.sh", {"manager": "dnf", "names": f"{name} other"}))
+    )
     assert (foreseen.upgraded, foreseen.unforeseen) == (upgraded, ("other",))
     query = f"$(rpm -q --qf '%{{VERSION}} ' openssl-libs openssh-server)$(missing dnf {name})"
     assert run(root, f'add 0 dnf {name} ""\ntell versions "{query}"\n').first("versions").strip() == versions

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.engine.probe import TELL
+from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_trial

@@ -18,7 +18,7 @@ import pytest
 
 from mesosctl.engine import rolling
 from mesosctl.engine.failure_causes import classify_failure
-from mesosctl.engine.probe import TELL, script
+from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab

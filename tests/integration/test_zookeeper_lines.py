@@ -30,7 +30,7 @@ from mesosctl.tasks.zookeeper import configuration, package, service, snapshots,
 from tests.integration.test_registry_zookeeper import connected
 from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
 from tests.ports import free_port
-from tests.unit.test_facts_zookeeper import FUNCTIONS
+from tests.unit.engine.test_facts_zookeeper import FUNCTIONS
 
 pytestmark = pytest.mark.slow
 

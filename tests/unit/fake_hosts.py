@@ -51,7 +51,7 @@ class FakeHosts(dict):
         monkeypatch.setattr(run, "HostProgram", self._program)
         monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
-        monkeypatch.setattr("mesosctl.operations.removals.gather_packages", lambda *_, **__: None)
+        monkeypatch.setattr("mesosctl.operations.package_removals.gather_packages", lambda *_, **__: None)
         monkeypatch.setattr("mesosctl.operations.host_trust.scan", self._scan)
         monkeypatch.setattr("mesosctl.operations.preflight.findings", lambda *_: self.check_results)
 

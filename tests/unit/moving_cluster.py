@@ -28,8 +28,8 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.test_marathon_holds import next_leader
-from tests.unit.test_marathon_residency import FRAMEWORK, Site
+from tests.unit.marathon.test_marathon_holds import next_leader
+from tests.unit.marathon.test_marathon_residency import FRAMEWORK, Site
 
 WORK_DIR = "/var/lib/mesos/agent"
 ROOM = {"cpus": 8, "mem": 8192, "disk": 10000}

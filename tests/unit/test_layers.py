@@ -2,6 +2,7 @@
 
 import ast
 import graphlib
+import re
 from pathlib import Path
 
 import mesosctl
@@ -76,6 +77,23 @@ def test_engine_inspection_and_operations_have_no_import_cycles():
     modules = {".".join(path.relative_to(HOME.parent).with_suffix("").parts): path for path in paths}
     imports = {name: modules.keys() & modules_imported(path) for name, path in modules.items()}
     assert len(list(graphlib.TopologicalSorter(imports).static_order())) == len(modules)
+
+
+def test_no_command_imports_another():
+    """Nor does a module that commands share. Only the `__init__` of a group imports commands, namely its own."""
+    modules = {".".join(path.relative_to(HOME.parent).with_suffix("").parts): path for path in HOME.glob("cli/**/*.py")}
+    defines_a_command = re.compile(r"^@click\.(command|group)", re.MULTILINE)
+    commands = {
+        name.removesuffix(".__init__") for name, path in modules.items() if defines_a_command.search(path.read_text())
+    }
+    assert "mesosctl.cli.setup.bootstrap" in commands
+    wrong = [
+        f"{name} imports {command}"
+        for name, path in modules.items()
+        for command in commands.intersection(modules_imported(path))
+        if not name.startswith(f"{command}.") and name != f"{command.rpartition('.')[0]}.__init__"
+    ]
+    assert not wrong
 
 
 def test_every_package_has_its_layer():

@@ -14,8 +14,8 @@ from mesosctl.security import vault
 from tests.bench.startup import inventory
 
 OWN_MODULES = 45
-OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports", "mesosctl.tasks.monitoring", "mesosctl.tasks.monitoring.settings"}
-OF_TASKS |= {"mesosctl.tasks.ingress", "mesosctl.tasks.ingress.settings"}
+OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports"}
+OF_TASKS |= {"mesosctl.tasks.sections.ingress", "mesosctl.tasks.sections.monitoring"}
 PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks", "text"}
 LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", "ipaddress", "struct", "yaml"}
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""

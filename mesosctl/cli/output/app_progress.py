@@ -8,9 +8,9 @@ import time
 from collections.abc import Collection, Mapping
 from typing import TYPE_CHECKING
 
-from mesosctl.cli.display import lively
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.app_access import excerpt_lines
+from mesosctl.cli.output.display import lively
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.marathon_model.answers.diagnosis import WaitsFor
@@ -126,7 +126,7 @@ class AppBoard:
         from rich.table import Table
         from rich.text import Text
 
-        from mesosctl.cli.live import clock
+        from mesosctl.cli.output.live import clock
 
         snapshot = self._snapshot
         head = Text(no_wrap=True, overflow="ellipsis")

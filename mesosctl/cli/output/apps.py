@@ -6,11 +6,11 @@ from collections.abc import Mapping, Sequence
 
 import click
 
-from mesosctl.cli.holdings import holdings_document, release_lines, task_lines
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.cli.output.app_progress import ProgressDisplay, show_excerpt
 from mesosctl.cli.output.operation import OperationView
+from mesosctl.cli.output.tasks_and_volumes import holdings_document, release_lines, task_lines
 from mesosctl.cli.output.times import age_of
 from mesosctl.cli.output.verdict import show_consequences, show_warnings, verdict_document
 from mesosctl.inspection.apps.deployments import RunningDeployment

@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 
 import click
 
-from mesosctl.cli.holdings import byte_size
+from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.text import printable
 
 REDRAW_SECONDS = 0.2

@@ -22,7 +22,7 @@ from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.tasks.sections.ingress import Ingress
 
 _UNCONFIRMED = "this Marathon is older than 0.4, and cannot tell"
 

@@ -263,7 +263,7 @@ class ClusterConnection(ClusterApis):
         name, _, reference = user.partition(":")
         if not reference:
             return Login(name, self._ask_password(name, server))
-        from mesosctl.settings.secrets import secret
+        from mesosctl.settings.references import secret
 
         return Login(name, secret(reference).reveal())
 

@@ -13,7 +13,7 @@ from mesosctl.tasks import Stage, hosts_file, selinux, tools
 from mesosctl.tasks.common import TIME_SERVICES
 from mesosctl.tasks.mesos.python import python_of
 from mesosctl.tasks.proxy import ca
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 
 STAGE = Stage("repair", "Repairs by check --fix", ())
 

@@ -25,7 +25,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
-from mesosctl.operations.backup import revisions, secrets
+from mesosctl.operations.backup import revisions, vault_import
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.private_files import keep_copy, state_folder, write_private
@@ -157,7 +157,7 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder):
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
-    yield from _secrets(state, contents, may_replace=secrets.OTHER_AUTHORITY in accepted)
+    yield from _secrets(state, contents, may_replace=vault_import.OTHER_AUTHORITY in accepted)
     yield from _state(contents, has_newer_hosts=state.known_hosts.name in news)
 
 
@@ -252,7 +252,7 @@ def _secrets(state: ClusterState, contents: Contents, *, may_replace: bool) -> I
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
     ours = None if _is_damaged(state) else vault.read(state)
-    merged = secrets.merged(ours, theirs, may_replace=may_replace) if ours else theirs
+    merged = vault_import.merged(ours, theirs, may_replace=may_replace) if ours else theirs
     what = "certificates and passwords"
     for path, text in vault.files(state, merged).items():
         is_theirs = path == state.secrets and merged == theirs  # a later release may have written more fields

@@ -23,12 +23,12 @@ from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
-from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import task_user
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.text import host_list
 
 LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"

@@ -17,10 +17,10 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.operations.users import STEP as USERS_STEP
 from mesosctl.resources.program import Mode
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
-from mesosctl.tasks.ingress.settings import Ingress
 from mesosctl.tasks.mesos import logins
-from mesosctl.tasks.monitoring.settings import Monitoring
 from mesosctl.tasks.names.component import COMPONENT as NAMES
+from mesosctl.tasks.sections.ingress import Ingress
+from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
 from mesosctl.text import host_list
 

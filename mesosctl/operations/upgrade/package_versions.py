@@ -11,14 +11,15 @@ from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
 from mesosctl import tasks
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Packages, PackageVersions, Resource
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 SOFTWARE = replace(tasks.stage("packages"), components=("java", "zookeeper_package", "mesos_package"))

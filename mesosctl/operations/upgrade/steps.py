@@ -13,8 +13,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 
 from mesosctl import tasks
-from mesosctl.engine.probe import ask, script
+from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from mesosctl.runtime.executor.exits import exit_of
-from mesosctl.runtime.executor.processes import kill_all, kill_tree, start_time
+from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.process.processes import kill_all, kill_tree, start_time
 
 UNKNOWN_STATUS = -1
 """The exit status of a process that is not a child of this agent."""

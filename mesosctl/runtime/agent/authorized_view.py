@@ -12,8 +12,8 @@ from mesosctl.runtime.agent.nested.containers import root_of
 from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord
 from mesosctl.runtime.authorization import Acls, Permit
 from mesosctl.runtime.container_info import in_docker
-from mesosctl.runtime.executor.user import is_root
 from mesosctl.runtime.http.authentication import Principal
+from mesosctl.runtime.process.user import is_root
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.errors import Refusal

@@ -27,7 +27,7 @@ import msgspec
 from msgspec import field
 
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, FrameworkRecord
-from mesosctl.runtime.executor.processes import start_time
+from mesosctl.runtime.process.processes import start_time
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus

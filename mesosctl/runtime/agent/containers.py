@@ -46,16 +46,16 @@ from mesosctl.runtime.agent.volumes import close_volume, is_volume, link_volumes
 from mesosctl.runtime.agent.withholding import Withholding
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.container_info import in_docker
-from mesosctl.runtime.executor.processes import kill_all
-from mesosctl.runtime.executor.user import ids_of
 from mesosctl.runtime.flags.agent import AgentFlags
-from mesosctl.runtime.http.address import ServerAddress
+from mesosctl.runtime.process.processes import kill_all
+from mesosctl.runtime.process.user import ids_of
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
+from mesosctl.runtime.server_address import ServerAddress
 
 if TYPE_CHECKING:
     from mesosctl.runtime.agent.image_pruning import ImagePruner

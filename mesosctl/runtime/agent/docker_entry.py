@@ -7,7 +7,7 @@ from mesosctl.runtime.agent.secret_files import is_secret
 from mesosctl.runtime.agent.volumes import is_volume
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
 from mesosctl.runtime.docker.create import docker_info
-from mesosctl.runtime.executor.user import is_root
+from mesosctl.runtime.process.user import is_root
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
 

@@ -23,7 +23,6 @@ from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.flags.agent import AgentFlags
-from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import common_routes, view_route, with_older_names
 from mesosctl.runtime.http.files import Files
@@ -32,6 +31,7 @@ from mesosctl.runtime.http.pieces import Later, Shared
 from mesosctl.runtime.http.redaction import shown_to
 from mesosctl.runtime.http.system import system_metrics
 from mesosctl.runtime.pages import page_routes
+from mesosctl.runtime.server_address import ServerAddress
 
 if TYPE_CHECKING:
     from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions

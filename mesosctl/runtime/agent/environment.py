@@ -14,10 +14,10 @@ from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.tokens import Tokens, agent_process
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
-from mesosctl.runtime.executor.task_process import with_environment
-from mesosctl.runtime.executor.user import user_variables
 from mesosctl.runtime.flags.kinds import format_duration
 from mesosctl.runtime.libprocess.address import address_text
+from mesosctl.runtime.process.task_process import with_environment
+from mesosctl.runtime.process.user import user_variables
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.tls import CA_FILE, executor_variables

@@ -22,13 +22,13 @@ import msgspec
 
 from mesosctl.runtime.agent.containerizer.base import LaunchError, agent_key
 from mesosctl.runtime.agent.fork_server_client import ForkServer
-from mesosctl.runtime.executor.spawn import SpawnRequest
 from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.flags.agent import AgentFlags
+from mesosctl.runtime.process.spawn import SpawnRequest
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_secrets import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_secrets
 
 log = logging.getLogger(__name__)
 

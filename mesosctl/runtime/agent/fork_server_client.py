@@ -19,8 +19,8 @@ import msgspec
 
 from mesosctl.runtime.agent import adopted
 from mesosctl.runtime.agent.containerizer.base import LaunchError
-from mesosctl.runtime.executor.processes import kill_tree, start_time
-from mesosctl.runtime.executor.spawn import MAX_MESSAGE_BYTES, Exited, Spawned, SpawnRequest
+from mesosctl.runtime.process.processes import kill_tree, start_time
+from mesosctl.runtime.process.spawn import MAX_MESSAGE_BYTES, Exited, Spawned, SpawnRequest
 
 log = logging.getLogger(__name__)
 

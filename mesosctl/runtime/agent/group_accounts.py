@@ -16,7 +16,7 @@ from collections.abc import Collection, Sequence
 from pathlib import Path
 
 from mesosctl.runtime.agent.volumes import close_volume
-from mesosctl.runtime.executor.user import has_account, ids_of
+from mesosctl.runtime.process.user import has_account, ids_of
 
 log = logging.getLogger(__name__)
 

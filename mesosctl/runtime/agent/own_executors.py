@@ -15,9 +15,9 @@ from aiohttp import web
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.statistics import running
-from mesosctl.runtime.executor.processes import descendants
 from mesosctl.runtime.http.authentication import Principal
 from mesosctl.runtime.http.local_peers import Endpoint, local_peer
+from mesosctl.runtime.process.processes import descendants
 
 
 class OwnExecutors:

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import BinaryIO
 
-from mesosctl.runtime.executor.user import account, identity
+from mesosctl.runtime.process.user import account, identity
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
 
 LATEST = "latest"

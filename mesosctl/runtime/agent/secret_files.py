@@ -13,7 +13,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from mesosctl.runtime.agent.containerizer.base import agent_key
-from mesosctl.runtime.executor.user import identity
+from mesosctl.runtime.process.user import identity
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.secret_values import secret_data

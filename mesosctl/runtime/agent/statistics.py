@@ -10,8 +10,8 @@ from msgspec.structs import replace
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.executor import processes
 from mesosctl.runtime.http.pieces import in_turns
+from mesosctl.runtime.process import processes
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 
 Usage = Callable[[Sequence[ExecutorRecord]], Awaitable[Mapping[str, ResourceStatistics]]]

@@ -10,12 +10,12 @@ from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import Usage, running, statistics
 from mesosctl.runtime.authorization import Permit
-from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.http.pieces import Later, Listed, at_once
 from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Form, Resources, summary, with_checkpointed
+from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.version import about
 from mesosctl.runtime.views import attributes_view, reservations_view, role_of, task_view
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.trash import is_trash
 from mesosctl.runtime.agent.volumes import existing_path, is_volume, share_volume
-from mesosctl.runtime.executor.user import ROOT, Ids
+from mesosctl.runtime.process.user import ROOT, Ids
 from mesosctl.runtime.protocol.resources import Resource, Volume
 
 log = logging.getLogger(__name__)

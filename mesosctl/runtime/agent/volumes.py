@@ -13,8 +13,8 @@ from collections.abc import Collection, Iterable
 from pathlib import Path
 
 from mesosctl.runtime.agent.sandbox import link_within
-from mesosctl.runtime.executor.user import ROOT, Ids, ids_of
 from mesosctl.runtime.posix_acl import admit
+from mesosctl.runtime.process.user import ROOT, Ids, ids_of
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
 

@@ -17,7 +17,7 @@ import msgspec
 
 from mesosctl.runtime.docker.create import ContainerPlace
 from mesosctl.runtime.docker.engine import Engine, EngineError
-from mesosctl.runtime.executor.task_process import SHELL, with_environment
+from mesosctl.runtime.process.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
 from mesosctl.runtime.protocol.tasks import TaskStatus

@@ -17,8 +17,8 @@ import msgspec
 
 from mesosctl.runtime.container_info import BRIDGE_NETWORK, docker_image
 from mesosctl.runtime.docker.parameters import apply, publish
-from mesosctl.runtime.executor.task_process import with_environment
 from mesosctl.runtime.names.published import RESOLV_CONF, ContainerResolver
+from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.runtime.protocol.resources import MountPropagation, Resource, Volume
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from mesosctl.runtime.docker.create import LABEL_AGENT, ContainerPlace
 from mesosctl.runtime.docker.engine import Engine
-from mesosctl.runtime.executor.user import ROOT, Ids
+from mesosctl.runtime.process.user import ROOT, Ids
 
 _LARGEST_BYTES = 2**18
 _LARGEST_ID = 2**31 - 1

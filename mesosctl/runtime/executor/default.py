@@ -15,7 +15,7 @@ from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.executor.agent_link import AgentEndpoint, AgentLink, chunks, log, read_head
 from mesosctl.runtime.executor.checks.probes import LoopProber
 from mesosctl.runtime.executor.default_core import DefaultExecutor
-from mesosctl.runtime.executor.task_process import role_environment
+from mesosctl.runtime.process.task_process import role_environment
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.codec import decode, encode

@@ -22,7 +22,7 @@ from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import LoopProber
 from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.executor.program import CommandProgram
-from mesosctl.runtime.executor.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE
+from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo

@@ -22,7 +22,10 @@ from typing import NoReturn
 import msgspec
 
 from mesosctl.runtime.certificates import read_when_needed
-from mesosctl.runtime.executor.processes import (
+from mesosctl.runtime.executor.program import main as executor_main
+from mesosctl.runtime.executor.warm_up import warm_up
+from mesosctl.runtime.fetcher.plan import PLAN
+from mesosctl.runtime.process.processes import (
     adopt_orphans,
     children_of_self,
     descendants,
@@ -30,9 +33,7 @@ from mesosctl.runtime.executor.processes import (
     sandbox_of,
     signal_all,
 )
-from mesosctl.runtime.executor.program import main as executor_main
-from mesosctl.runtime.executor.rehearsal import rehearse
-from mesosctl.runtime.executor.spawn import (
+from mesosctl.runtime.process.spawn import (
     DOCKER_PLACE,
     KIND,
     MAX_MESSAGE_BYTES,
@@ -41,8 +42,7 @@ from mesosctl.runtime.executor.spawn import (
     SpawnRequest,
     enter,
 )
-from mesosctl.runtime.executor.user import become
-from mesosctl.runtime.fetcher.plan import PLAN
+from mesosctl.runtime.process.user import become
 from mesosctl.runtime.protocol.codec import decode, encode
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.sandbox_files import directory_in_sandbox, open_in_sandbox
@@ -54,8 +54,8 @@ _LIVES = (0, 0)
 """The result of `waitpid` for a child that is still running."""
 _PASSES = 20
 """A process may fork while others of its session are being killed."""
-REHEARSE_BEFORE = 4
-"""The number of the executor before which a rehearsal pays off. Many agents, in tests and on small hosts, only run a
+WARM_UP_BEFORE = 4
+"""The number of the executor before which a warm-up pays off. Many agents, in tests and on small hosts, only run a
 few."""
 _LOOKED_AT_BY = (PLAN, KIND, DOCKER_PLACE)
 """Variables that modules read from the environment of the process. A command executor gets its environment as an
@@ -124,8 +124,8 @@ def _serve(agent: socket.socket, children: dict[int, _Child]) -> None:
                 return
             request = decoder.decode(message)
             count += 1
-            if count == REHEARSE_BEFORE:
-                rehearse()
+            if count == WARM_UP_BEFORE:
+                warm_up()
                 gc.freeze()
             pid = os.fork()
             if pid == 0:

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN, AgentEndpoint, AgentLink, log
 from mesosctl.runtime.executor.command_core import CommandExecutor
-from mesosctl.runtime.executor.spawn import DOCKER_PLACE, KIND, TASK_USER
-from mesosctl.runtime.executor.task_process import TaskProcess
+from mesosctl.runtime.process.spawn import DOCKER_PLACE, KIND, TASK_USER
+from mesosctl.runtime.process.task_process import TaskProcess
 from mesosctl.runtime.protocol.tasks import TaskInfo
 
 if TYPE_CHECKING:
@@ -55,7 +55,7 @@ class CommandProgram(AgentLink):
 
 async def _run(environment: Mapping[str, str]) -> None:
     program = CommandProgram(environment)
-    program.adopt_orphans()  # not in a rehearsal, where the other children are executors
+    program.adopt_orphans()  # not in a warm-up, where the other children are executors
     await program.run()
 
 

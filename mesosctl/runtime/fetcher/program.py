@@ -10,13 +10,13 @@ from collections.abc import Mapping
 
 import msgspec
 
-from mesosctl.runtime.executor.user import become
 from mesosctl.runtime.fetcher.archives import extract, is_archive
 from mesosctl.runtime.fetcher.download import download
 from mesosctl.runtime.fetcher.plan import PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.tree import SandboxTree
+from mesosctl.runtime.process.user import become
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_secrets import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_secrets
 
 _LOADED_LATE = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
 """Modules that others import when they need them. By then the process may have a user who cannot read them."""

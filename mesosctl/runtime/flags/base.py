@@ -20,7 +20,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime.flags.kinds import COUNT, DURATION, PATH, SWITCH, SWITCH_TEXT, TEXT, FlagKind
-from mesosctl.runtime.url_secrets import HIDDEN
+from mesosctl.runtime.url_credentials import HIDDEN
 
 T = TypeVar("T")
 

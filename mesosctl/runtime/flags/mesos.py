@@ -11,7 +11,7 @@ from typing import Any
 
 from mesosctl.runtime.flags.base import Declaration, FlagError, Flags, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import PATH, SWITCH, TEXT
-from mesosctl.runtime.http.address import ServerAddress, resolve
+from mesosctl.runtime.server_address import ServerAddress, resolve
 
 ENVIRONMENT_PREFIX = "MESOS_"
 

@@ -25,7 +25,6 @@ from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.framework.errors import AbortedError, FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
-from mesosctl.runtime.http.address import all_addresses
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import site
 from mesosctl.runtime.marathon.api.context import Context
@@ -43,6 +42,7 @@ from mesosctl.runtime.marathon.options import credential, framework_info, option
 from mesosctl.runtime.marathon.probes import Prober
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store.writer import Writer
+from mesosctl.runtime.server_address import all_addresses
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError
 from mesosctl.runtime.tls import Tls, client, has_certificate
 

@@ -19,7 +19,6 @@ from mesosctl.runtime.coordination.registry import FileStorage, MemoryStorage, S
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.runtime.daemon import Daemon, Failure
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
@@ -35,6 +34,7 @@ from mesosctl.runtime.master.security import authentication, logins_of
 from mesosctl.runtime.master.server import Server
 from mesosctl.runtime.protocol import basics
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.tls import tls
 from mesosctl.runtime.version import VERSION
 

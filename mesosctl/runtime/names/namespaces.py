@@ -12,8 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TypeVar
 
-from mesosctl.runtime.executor.spawn import Mount, bind
 from mesosctl.runtime.names import published
+from mesosctl.runtime.process.spawn import Mount, bind
 
 log = logging.getLogger(__name__)
 T = TypeVar("T")

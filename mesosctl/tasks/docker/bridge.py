@@ -15,7 +15,7 @@ from typing import Any
 from mesosctl.facts import Facts
 from mesosctl.facts.network import IpRoute, ipv4
 from mesosctl.model import Cluster
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.types import File
 from mesosctl.tasks.docker import daemon_json
 

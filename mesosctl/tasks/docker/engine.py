@@ -12,7 +12,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Packages, Resource, Service
 from mesosctl.tasks.docker import bridge, registries
 from mesosctl.tasks.docker.repository import origin, own_package, source
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 TITLE = "Docker engine"

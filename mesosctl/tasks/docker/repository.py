@@ -14,9 +14,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import AptSource
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import File, FileReverted, Packages, Resource
+from mesosctl.tasks import no_proxy
 from mesosctl.tasks.apt_key import signing_key
-from mesosctl.tasks.proxy import no_proxy
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates import render
 
 TITLE = "Docker repository"

@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
+from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import endpoint
-from mesosctl.tasks.ingress.settings import Acme, Ingress
-from mesosctl.tasks.proxy import no_proxy
-from mesosctl.tasks.proxy.url import with_login
+from mesosctl.tasks.proxy_url import with_login
+from mesosctl.tasks.sections.ingress import Acme, Ingress
 from mesosctl.text import plural, printable
 
 PACKAGE = "dehydrated"

@@ -15,7 +15,7 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate
-from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
 from mesosctl.text import plural, printable
 

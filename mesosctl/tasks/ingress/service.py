@@ -15,14 +15,14 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import ingress_principal
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Packages, Resource, Service, ServiceRemoved
 from mesosctl.tasks import ports
-from mesosctl.tasks.ask import get
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress import acme
-from mesosctl.tasks.ingress.settings import Ingress
+from mesosctl.tasks.local_http import get
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
 
 TITLE = "Ingress"

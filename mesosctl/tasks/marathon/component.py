@@ -15,8 +15,8 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import set_aside
-from mesosctl.tasks.ask import packed, unpacked
 from mesosctl.tasks.component import Component, Entries, Folders
+from mesosctl.tasks.local_http import packed, unpacked
 from mesosctl.tasks.marathon import configuration, service
 from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.configuration import LOG_ENTRIES

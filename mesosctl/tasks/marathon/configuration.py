@@ -15,7 +15,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, File, FileReverted, Resource, ServiceRemoved
-from mesosctl.settings.secrets import MARATHON_SECRETS
+from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import endpoint, zookeeper_url
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import logins, task_user

@@ -10,7 +10,7 @@ import json
 from typing import Any
 
 from mesosctl.model import Cluster
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.mesos import logins
 

@@ -12,8 +12,8 @@ from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import set_aside
-from mesosctl.tasks.ask import packed
 from mesosctl.tasks.component import Component, Entries, Folders
+from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe

@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Clusterd, MesosTarball
-from mesosctl.model.once import once_per_cluster
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
-from mesosctl.settings.secrets import holds_secret
+from mesosctl.settings.references import holds_secret
 from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
 from mesosctl.tasks.mesos import executor_tls, fault_domain, logins, offered, registry_logins, task_user

@@ -21,7 +21,7 @@ from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
 from mesosctl.tasks.mesos.configuration import programs_of
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.zookeeper.package import archive_file
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh

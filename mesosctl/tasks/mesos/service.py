@@ -14,11 +14,11 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, DiskType, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
-from mesosctl.tasks.ask import basic, get
 from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.local_http import basic, get
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.configuration import PROGRAMS, agent_flags, configuration_directory, master_flags, programs_of
 from mesosctl.tasks.mesos.security import DOWNGRADE

@@ -15,7 +15,7 @@ from datetime import datetime
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import METRICS, OPERATOR
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.tasks.monitoring.settings import Monitoring
+from mesosctl.tasks.sections.monitoring import Monitoring
 
 USER = "prometheus"
 """The account of all three programs. Debian's packages have it, too."""

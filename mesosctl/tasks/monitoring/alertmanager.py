@@ -13,12 +13,12 @@ from urllib.parse import urlsplit
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Resource
-from mesosctl.tasks.ask import basic, get
+from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import endpoint, is_address
+from mesosctl.tasks.local_http import basic, get
 from mesosctl.tasks.monitoring import access, configuration, programs
-from mesosctl.tasks.monitoring.settings import Mail, Monitoring
-from mesosctl.tasks.proxy import no_proxy
-from mesosctl.tasks.proxy.url import with_login
+from mesosctl.tasks.proxy_url import with_login
+from mesosctl.tasks.sections.monitoring import Mail, Monitoring
 from mesosctl.templates import render
 from mesosctl.text import printable
 

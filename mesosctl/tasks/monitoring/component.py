@@ -16,7 +16,7 @@ from mesosctl.resources.types import Archive, Directory, Resource
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.monitoring import access, alertmanager, configuration, programs
-from mesosctl.tasks.monitoring.settings import Monitoring
+from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
 from mesosctl.text import plural
 

@@ -9,12 +9,12 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
-from mesosctl.tasks.ask import basic, get
 from mesosctl.tasks.certificate_expiry import NOTICE
 from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.local_http import basic, get
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.mesos import logins, security
@@ -22,8 +22,8 @@ from mesosctl.tasks.mesos import service as mesos
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.monitoring.access import USER
-from mesosctl.tasks.monitoring.settings import Monitoring
 from mesosctl.tasks.monitoring.workload_alerts import WORKLOAD_ALERTS, WorkloadAlert
+from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import majority
 from mesosctl.templates import render
 

@@ -10,9 +10,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import Archive, Command, File, Packages, Resource, Service
 from mesosctl.tasks.monitoring import access
-from mesosctl.tasks.monitoring.settings import Monitoring
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.zookeeper.package import archive_file
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.marathon_model.names_trouble import NamesTrouble
 from mesosctl.model import Cluster, FirewallMode, Host, Names, Role
-from mesosctl.model.once import once_per_cluster
+from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import NAMES
 from mesosctl.resources.types import (
     Block,
@@ -32,7 +32,7 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress.service import can_run_haproxy, haproxy_package
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
-from mesosctl.tasks.proxy.url import environment
+from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.refusal import Refusal
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh

@@ -11,7 +11,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
 from mesosctl.model.vault import METRICS
 from mesosctl.tasks.monitoring import access, alertmanager
-from mesosctl.tasks.monitoring.settings import Monitoring
+from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.transport.http import HttpAnswer, Login
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch

@@ -11,7 +11,7 @@ from urllib.parse import quote
 import pytest
 from testinfra.host import Host
 
-from mesosctl.engine.probe import TELL
+from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import proxy_overrides
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role

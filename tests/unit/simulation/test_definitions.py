@@ -28,6 +28,7 @@ from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from tests import at_limits
+from tests.unit.marathon.test_marathon_fields import FORMS, VALUES, children, samples, with_field
 from tests.unit.simulation import executors
 from tests.unit.simulation.agents import Host
 from tests.unit.simulation.books import Books
@@ -36,7 +37,6 @@ from tests.unit.simulation.marathons import ROLE, MarathonFramework
 from tests.unit.simulation.masters import MasterProcess
 from tests.unit.simulation.run import simulated
 from tests.unit.simulation.world import World
-from tests.unit.test_marathon_fields import FORMS, VALUES, children, samples, with_field
 
 Json = dict[str, Any]
 EXAMPLES = 1000 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 60

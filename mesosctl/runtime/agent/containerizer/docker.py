@@ -45,11 +45,11 @@ from mesosctl.runtime.docker.create import (
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts, read_accounts
 from mesosctl.runtime.executor.docker import task_request
-from mesosctl.runtime.executor.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
-from mesosctl.runtime.executor.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.names.published import container_resolver
 from mesosctl.runtime.posix_acl import let_read
+from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE, SpawnRequest
+from mesosctl.runtime.process.user import ROOT, Ids, has_account, ids_of
 from mesosctl.runtime.protocol.codec import encode
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from mesosctl.runtime.agent.containerizer.base import LaunchError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts
-from mesosctl.runtime.executor.user import ROOT, Ids
+from mesosctl.runtime.process.user import ROOT, Ids
 
 
 class ChosenUser(NamedTuple):

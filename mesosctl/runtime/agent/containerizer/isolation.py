@@ -28,9 +28,9 @@ from mesosctl.runtime.agent.containerizer.posix import (
     VolumesIsolator,
 )
 from mesosctl.runtime.agent.secret_files import SecretFiles
-from mesosctl.runtime.executor.spawn import may_join, may_unshare
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.agent_ignored import IGNORED_ISOLATORS
+from mesosctl.runtime.process.spawn import may_join, may_unshare
 
 log = logging.getLogger(__name__)
 

@@ -16,8 +16,8 @@ from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.agent.statistics import usages_of_processes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import in_docker
-from mesosctl.runtime.executor.spawn import KIND, TASK_USER, Preparation, SpawnRequest
-from mesosctl.runtime.executor.task_process import command_line
+from mesosctl.runtime.process.spawn import KIND, TASK_USER, Preparation, SpawnRequest
+from mesosctl.runtime.process.task_process import command_line
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import ExecutorInfo

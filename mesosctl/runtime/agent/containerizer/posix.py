@@ -12,8 +12,8 @@ from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.sandbox import directory_within, link_within
 from mesosctl.runtime.agent.secret_files import SecretFiles, is_secret
-from mesosctl.runtime.executor.spawn import Mount
 from mesosctl.runtime.names import published
+from mesosctl.runtime.process.spawn import Mount
 from mesosctl.runtime.protocol.containers import RLimitInfo
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.sandbox_files import open_in_sandbox

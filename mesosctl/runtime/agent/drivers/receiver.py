@@ -17,19 +17,19 @@ from mesosctl.runtime.agent.drivers.stream import ExecutorLink
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, invalid
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState
 from mesosctl.runtime.agent.tokens import Tokens, agent_process
-from mesosctl.runtime.http.address import ServerAddress
 from mesosctl.runtime.http.audit import AuditLog
+from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.long_messages import prepare
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid, address_text, parse_pid
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link, connect
-from mesosctl.runtime.libprocess.reading import read_as
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.errors import DecodeError, Refusal
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
+from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.tls import Client
 
 log = logging.getLogger(__name__)

@@ -33,8 +33,8 @@ from mesosctl.runtime.agent.nested.volumes import make_volumes
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.sandbox import directory_within, open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
-from mesosctl.runtime.executor.exits import exit_of
-from mesosctl.runtime.executor.processes import (
+from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.process.processes import (
     adopt_orphans,
     descendants,
     forgo_new_privileges,
@@ -44,8 +44,8 @@ from mesosctl.runtime.executor.processes import (
     signal_all,
     start_time,
 )
-from mesosctl.runtime.executor.task_process import command_line, in_session, with_environment
-from mesosctl.runtime.executor.user import identity, user_variables
+from mesosctl.runtime.process.task_process import command_line, in_session, with_environment
+from mesosctl.runtime.process.user import identity, user_variables
 from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, TTYInfo
 

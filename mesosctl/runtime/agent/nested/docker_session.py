@@ -15,8 +15,8 @@ from pathlib import Path
 
 from mesosctl.runtime.agent.nested.switchboard import END_OF_INPUT, Audience
 from mesosctl.runtime.docker.engine import STDERR, Engine, EngineError, frames
-from mesosctl.runtime.executor.processes import members
-from mesosctl.runtime.executor.task_process import SHELL, command_line, with_environment
+from mesosctl.runtime.process.processes import members
+from mesosctl.runtime.process.task_process import SHELL, command_line, with_environment
 from mesosctl.runtime.protocol.agent import ProcessIO
 from mesosctl.runtime.protocol.containers import CommandInfo, TTYInfo
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
-from mesosctl.runtime.executor.user import identity
+from mesosctl.runtime.process.user import identity
 
 _NAMESPACES = {"mnt": "mount", "pid_for_children": "pid", "ipc": "ipc", "net": "net", "uts": "uts"}
 """By their names in /proc/PID/ns, those of nsenter(1)'s options."""

@@ -14,7 +14,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable
 from dataclasses import dataclass
 from typing import BinaryIO
 
-from mesosctl.runtime.executor.task_process import open_terminal, set_size
+from mesosctl.runtime.process.task_process import open_terminal, set_size
 from mesosctl.runtime.protocol.agent import ProcessIO
 from mesosctl.runtime.protocol.containers import TTYInfo
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from mesosctl.runtime.agent.checkpoint import Forked
 from mesosctl.runtime.agent.fork_server_client import MODULE, OLD_MODULE
 from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState
-from mesosctl.runtime.executor.processes import Process, processes, sandbox_of, start_time
+from mesosctl.runtime.process.processes import Process, processes, sandbox_of, start_time
 
 log = logging.getLogger(__name__)
 

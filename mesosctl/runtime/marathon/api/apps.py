@@ -35,7 +35,7 @@ from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.selectors import selector
 from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, app_view, embeds
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.runtime.url_secrets import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_secrets
 
 PATH = "/v2/apps"
 _ALL = "*"

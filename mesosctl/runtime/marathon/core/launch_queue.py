@@ -40,7 +40,7 @@ from mesosctl.runtime.marathon.core.structs import (
     InstanceTask,
     QueueItem,
     Reservation,
-    Site,
+    ReservationSite,
     TaskAgent,
     UnusedOffer,
     safe_id,
@@ -338,7 +338,7 @@ class Launcher:
                 continue
             reservation = _replace(instance.spare.reservation, confirmed=True)
             if instance.move:
-                confirmed = _replace(instance, spare=Site(remaining.agent, reservation))
+                confirmed = _replace(instance, spare=ReservationSite(remaining.agent, reservation))
             else:
                 confirmed = _replace(instance, agent=remaining.agent, reservation=reservation, spare=None)
             self._instances.put(confirmed, quiet=True)
@@ -364,7 +364,7 @@ class Launcher:
             return False
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
         reservation, match, operations = self._reserve(reservation_id, app, match)
-        reserving = _replace(instance, spare=Site(match.agent, reservation))
+        reserving = _replace(instance, spare=ReservationSite(match.agent, reservation))
         self._instances.note(reserving)
         self._unconfirmed.add(reservation_id)
         self._clock.after(_CONFIRM_SECONDS, lambda: self._stop_awaiting(reservation_id))

@@ -24,7 +24,7 @@ from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Hold, Instance, Relocation, Site
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Hold, Instance, Relocation, ReservationSite
 from mesosctl.runtime.protocol.errors import Refusal
 
 _replace = msgspec.structs.replace
@@ -252,7 +252,7 @@ def _swapped(instance: Instance) -> Instance:
     return _replace(instance, agent=instance.spare.agent, reservation=instance.spare.reservation, spare=instance.site)
 
 
-def _site_view(site: Site | None) -> VolumeSite | None:
+def _site_view(site: ReservationSite | None) -> VolumeSite | None:
     if site is None or not site.reservation.confirmed:
         return None
     volumes = tuple(SiteVolume(volume.path, volume.id) for volume in site.reservation.volumes)

@@ -139,7 +139,7 @@ class Reservation(msgspec.Struct, frozen=True):
     """Whether a task has run on it or it has been offered, so that the master must have made it."""
 
 
-class Site(msgspec.Struct, frozen=True):
+class ReservationSite(msgspec.Struct, frozen=True):
     """A reservation, and the agent that has it."""
 
     agent: TaskAgent
@@ -220,7 +220,7 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     """As of the end of its last task, for the next leader."""
     hold: Hold | None = None
     move: Relocation | None = None
-    spare: Site | None = None
+    spare: ReservationSite | None = None
     """A reservation that no task may use: the destination of a move, and after the switch its origin."""
 
     @property
@@ -238,10 +238,10 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
         return self.goal is Goal.STOPPED and self.task is None
 
     @property
-    def site(self) -> Site | None:
+    def site(self) -> ReservationSite | None:
         """The reservation that its tasks use, once that is confirmed."""
         if self.agent and self.reservation and self.reservation.confirmed:
-            return Site(self.agent, self.reservation)
+            return ReservationSite(self.agent, self.reservation)
         return None
 
     @property

@@ -34,7 +34,7 @@ from mesosctl.runtime.marathon.core.structs import (
     InstanceTask,
     Relocation,
     Reservation,
-    Site,
+    ReservationSite,
     Step,
     TaskAgent,
 )
@@ -105,7 +105,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     crashes: CrashSeries | None = field(name="crashes", default=None)
     hold: Hold | None = field(name="hold", default=None)
     move: Relocation | None = field(name="move", default=None)
-    spare: Site | None = field(name="spare", default=None)
+    spare: ReservationSite | None = field(name="spare", default=None)
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):

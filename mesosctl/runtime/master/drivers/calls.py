@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.libprocess import messages
-from mesosctl.runtime.libprocess.reading import read_as
 from mesosctl.runtime.master.drivers.older import CALLS
 from mesosctl.runtime.protocol.scheduler import Call
 from mesosctl.runtime.protocol.wire import WireMessage

@@ -8,13 +8,13 @@ import secrets
 from asyncio import TimerHandle, get_running_loop
 
 from mesosctl.runtime.http.audit import AuditLog
+from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.logins import Logins
 from mesosctl.runtime.libprocess import messages
 from mesosctl.runtime.libprocess.address import Pid, parse_pid
 from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link
-from mesosctl.runtime.libprocess.reading import read_as
 from mesosctl.runtime.protocol.errors import DecodeError
 from mesosctl.runtime.protocol.wire import WireMessage
 from mesosctl.runtime.rights import SCHEDULER_ROUTE, may_use

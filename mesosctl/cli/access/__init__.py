@@ -1,0 +1,1 @@
+"""Commands that control who may log in to a cluster."""

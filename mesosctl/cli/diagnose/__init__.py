@@ -1,0 +1,1 @@
+"""Commands that show the state of a cluster and find out what is wrong."""

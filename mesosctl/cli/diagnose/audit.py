@@ -1,0 +1,158 @@
+"""`mesosctl audit`: who ran what on a cluster, when, with which result, and what it changed."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+import click
+
+from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options, table
+from mesosctl.cli.output.summary import duration
+from mesosctl.cli.session import Session, exit_code
+from mesosctl.engine.audit import from_hosts, records
+from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.inspection.requests import collect
+from mesosctl.inventory.load import load_inventory
+from mesosctl.report import Report
+from mesosctl.tasks.mesos import logins
+from mesosctl.text import host_list
+
+COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
+
+
+@click.command()
+@inventory_option
+@click.option(
+    "--last", type=click.IntRange(min=1), default=20, show_default=True, metavar="N", help="Number of entries to show."
+)
+@click.option("--run", "run_id", metavar="ID", help="Show the full record of one run, with its changes on each host.")
+@click.option("--all", "everyone", is_flag=True, help="Also ask the hosts for the runs of other control machines.")
+@click.option(
+    "--requests/--no-requests",
+    default=None,
+    help="Show changes and refusals of the APIs too. Default: in the table of a secured cluster.",
+)
+@click.option("--login", metavar="NAME", help="Show only the requests of this login.")
+@run_options
+def audit(
+    inventory: Path,
+    last: int,
+    run_id: str | None,
+    everyone: bool,
+    requests: bool | None,
+    login: str | None,
+    options: RunOptions,
+) -> ExitCode:
+    """Show who ran what and when, and the result.
+
+    Runs that can change hosts are recorded on the machine that starts them. The newest comes last. A run without an end
+    was killed or is still in progress. With --all the hosts are asked too: they record what each run changed, from
+    whichever machine. Exits with 1 if one of them cannot be reached.
+
+    Masters, agents and Marathon log every change and refusal with login and address. These requests are read from the
+    hosts and listed among the runs. Hosts that are down are named; with --requests or --login the exit code is then 1.
+    """
+    if (run_id and (login or requests)) or (login and requests is False):
+        raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
+    cluster = load_inventory(inventory, require_secrets=False)
+    found = list(records(cluster))
+    code = ExitCode.OK
+    if everyone:
+        session = Session(inventory, options)
+        with session.run("audit") as run:
+            found = _joined(found, from_hosts(run))
+        code = exit_code(run.report)
+        _name_failures(run.report)
+    by_default = requests is None and not (options.for_programs or run_id) and logins.are_used(cluster)
+    if requests or login or by_default:
+        logged, is_complete = _requests(inventory, options, last, login, required=bool(requests or login))
+        found = sorted([*([] if login else found), *logged], key=lambda record: record.get("time", "").rstrip("Z"))
+        code = ExitCode.FAILED if (requests or login) and not is_complete else code
+    if run_id:
+        found = [record for record in found if run_id in (record["run"], _short(record["run"]))]
+        if not found:
+            fix = "" if everyone else "add --all to ask the hosts too"
+            raise UsageError(f"the audit log has no run {run_id} of {cluster.name}", fix=fix)
+    found = found[-last:]
+    if options.for_programs:
+        print_document(found, options.output)
+    elif run_id:
+        _show(found[0])
+    elif found:
+        rows = [COLUMNS, *(_row(record) if "run" in record else _request_row(record) for record in found)]
+        table(rows if any(row[-1] for row in rows[1:]) else [row[:-1] for row in rows])
+    else:
+        click.echo(f"no requests of {login}" if login else f"no runs on {cluster.name} yet", err=True)
+    return code
+
+
+def _requests(
+    inventory: Path, options: RunOptions, count: int, login: str | None, *, required: bool
+) -> tuple[list[dict[str, Any]], bool]:
+    """The requests that the hosts have logged, and whether all hosts have answered."""
+    try:
+        with Session(inventory, options).run("audit") as run:
+            requests = collect(run, count=count, login=login)
+    except MesosctlError as error:
+        if required:
+            raise
+        click.echo(f"warning: requests are not shown: {error.what}", err=True)
+        return [], False
+    if run.report.interrupted:
+        raise KeyboardInterrupt
+    _name_failures(run.report, "its requests are missing: ")
+    return requests, not run.report.failed
+
+
+def _name_failures(report: Report, consequence: str = "") -> None:
+    for name, failure in report.failures.items():
+        click.echo(f"{name}: {consequence}{failure.cause}: {failure.message}", err=True)
+
+
+def _joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
+    """Merge this machine's runs with those that hosts recorded. Only the hosts know what a killed run has changed."""
+    known = {record["run"]: record for record in own}
+    for record in others:
+        known[record["run"]] = record | known.get(record["run"], {})
+    return sorted(known.values(), key=lambda record: str(record.get("time", "")))
+
+
+def _show(record: dict[str, Any]) -> None:
+    for key, value in record.items():
+        if key != "changes":
+            click.echo(f"{key + ':':<14}{_text(value)}")
+    if changes := record.get("changes"):
+        click.echo("changes:")
+        for resource, hosts in changes.items():
+            click.echo(f"  {resource}  on {host_list(hosts, 60)}")
+
+
+def _row(record: dict[str, Any]) -> tuple[str, ...]:
+    return (
+        record.get("time", "")[:16].replace("T", " "),
+        _short(record["run"]),
+        record.get("user", ""),
+        record.get("action", ""),
+        record["result"],
+        str(record.get("changed", "")),
+        duration(record["seconds"]) if "seconds" in record else "",
+        _text(record.get("failed_hosts") or record.get("error") or "").partition("\n")[0],
+    )
+
+
+def _request_row(request: dict[str, Any]) -> tuple[str, ...]:
+    who = f"{request['login'] or '-'} from {request['address'] or '-'}"
+    action = f"{request['service']}: {request['action']} {request['object']}"
+    return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")
+
+
+def _short(run: str) -> str:
+    """The last part of a run's id, which --run accepts as well."""
+    return run.rpartition("-")[2]
+
+
+def _text(value: Any) -> str:
+    if isinstance(value, dict):
+        return ", ".join(f"{key} ({item})" for key, item in value.items())
+    return " ".join(map(str, value)) if isinstance(value, list) else str(value)

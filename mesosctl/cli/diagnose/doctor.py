@@ -1,0 +1,103 @@
+"""`mesosctl doctor`: why the cluster is not healthy.
+
+The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text], "apps": [AppDiagnosis],
+"probes": [AgentProbe], "clients": ClientWays} with the fields of those classes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import asdict
+from pathlib import Path
+
+import click
+
+from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options
+from mesosctl.cli.layout import wrapped
+from mesosctl.cli.output.health_lines import app_lines, certificate_lines
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.agent_probes import ProbeVerdict
+from mesosctl.inspection.client_ways import ClientWays
+from mesosctl.inspection.doctor import Cause, effects
+from mesosctl.inspection.doctor_run import Examination, examine
+from mesosctl.inspection.probe_clients import NameResult
+from mesosctl.inspection.work_causes import drained
+from mesosctl.model import Cluster
+from mesosctl.text import host_list, plural
+
+
+@click.command(short_help="Find out why the cluster is not healthy.")
+@inventory_option
+@click.option("--no-probe", is_flag=True, help="Do not launch a test task on the agents, or try URLs, names and VIPs.")
+@run_options
+def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
+    """Find out why the cluster is not healthy.
+
+    Lists causes first, each with its evidence and its fix: unreachable hosts, full disks, wrong clocks, ports
+    that are taken or blocked, expired certificates, services that keep exiting, a configuration that differs from the
+    inventory, a lost quorum, a drained agent that apps wait for. Launches a short-lived task on each agent, reads its
+    log and connects to its port; tries each URL on each ingress host, and a name and a VIP on each agent; changes
+    nothing else. Exits with 0 if there is nothing to fix, otherwise with 1. Apps that fail through their own fault are
+    listed, but do not affect the exit code.
+    """
+    session = Session(inventory, options)
+    with session.run("doctor") as run:
+        result = examine(run, probe=not no_probe)
+    if options.for_programs:
+        document = {
+            "cluster": session.cluster.name,
+            "healthy": result.healthy,
+            "causes": [asdict(cause) for cause in result.causes],
+            "effects": effects(result.status),
+            "apps": [asdict(app) for app in result.status.troubled],
+            "probes": [asdict(probe) for probe in result.probes],
+            "clients": asdict(result.ways),
+        }
+        print_document(document, options.output)
+    else:
+        for number, cause in enumerate(result.causes, 1):
+            _show(number, cause)
+        for line in _summary(session.cluster, result):
+            click.echo(wrapped(line))
+    return ExitCode.OK if result.healthy else ExitCode.FAILED
+
+
+def _summary(cluster: Cluster, result: Examination) -> Iterator[str]:
+    yield from effects(result.status)
+    yield from app_lines(result.status)
+    if not any(cause.id in ("certificate", "authority") for cause in result.causes):
+        yield from certificate_lines(cluster, result.status)
+    if hosts := drained(result.status):
+        yield f"Drained: {host_list(hosts, 60)}; after the maintenance: mesosctl undrain {hosts[0]}"
+    if passed := sum(probe.verdict is ProbeVerdict.PASSED for probe in result.probes):
+        yield (
+            f"Probes: {passed} of {plural(len(result.probes), 'agent')} ran a test task whose log and port were "
+            "reachable"
+        )
+    yield from _client_lines(result.ways)
+    skipped = [probe for probe in result.probes if probe.verdict is ProbeVerdict.NOT_PROBED]
+    for reason in dict.fromkeys(probe.message for probe in skipped):
+        yield f"Not probed: {host_list((probe.host for probe in skipped if probe.message == reason), 60)}: {reason}"
+    unhealthy = f"{plural(len(result.causes), 'problem')} to fix" if result.causes else "not healthy"
+    yield f"doctor {cluster.name}: {click.style('healthy', fg='green', bold=True) if result.healthy else unhealthy}"
+
+
+def _client_lines(ways: ClientWays) -> Iterator[str]:
+    if served := [probe for probe in ways.urls if not probe.fault]:
+        urls, hosts = {probe.url for probe in served}, {probe.host for probe in served}
+        yield f"URLs: {len(urls)} led to a task through {plural(len(hosts), 'ingress host')}"
+    if passed := [probe for probe in ways.names if probe.has_passed]:
+        commands, containers = (sum(probe.client == client for probe in passed) for client in ("command", "container"))
+        what = "a name and a VIP" if any(probe.result is NameResult.PASSED for probe in passed) else "a name"
+        yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
+
+
+def _show(number: int, cause: Cause) -> None:
+    where = host_list(filter(None, cause.hosts), 60)
+    click.echo(f"{number}. {click.style(cause.what, fg='red', bold=True)}{f' on {where}' if where else ''}")
+    for line in cause.evidence.splitlines():
+        click.echo(wrapped(f"   {line}", 3))
+    if cause.fix:
+        click.echo(wrapped(f"   → {cause.fix}", 5))
+    click.echo()

@@ -1,0 +1,56 @@
+"""`mesosctl status`.
+
+Its JSON document: {"cluster": name, "green": bool, "hosts": [HostStatus], "ensemble": Ensemble or null,
+"masters": Masters or null, "marathon": Marathons or null, "open_ports": [number]}, with the fields of those classes of
+`mesosctl.tasks`. The open ports are those that accept changes without a password. `out_of_date` is null, or has
+the `id`, `what` and `fix` of what this control machine lacks.
+"""
+
+from __future__ import annotations
+
+import time
+from pathlib import Path
+
+import click
+
+from mesosctl.cli.common import (
+    RunOptions,
+    inventory_option,
+    print_document,
+    run_options,
+)
+from mesosctl.cli.output import status_table
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.control_machine import misleads
+
+
+@click.command(short_help="Show each host's services, ZooKeeper's quorum, the leading master and Marathon.")
+@inventory_option
+@click.option("--watch", type=click.FloatRange(min=0.5), metavar="SECONDS", help="Refresh the output at this interval.")
+@run_options
+def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCode:
+    """Show each host's services, ZooKeeper's quorum, the leading master and Marathon.
+
+    Exits with 0 if the cluster is healthy: every service runs and is enabled, ZooKeeper has a leader that all others
+    follow, all agents are registered with the leading master, and the leading Marathon is connected to it. Exits with 1
+    otherwise, also if a host cannot be reached and its state is unknown. Names full disks, stopped processes, a
+    replaced Python, certificates that expire within 90 days, and why a service keeps exiting. Lists apps that are
+    failing, waiting or unhealthy; they do not change the exit code. With --limit, ZooKeeper's quorum, the masters and
+    Marathon are reported only if all of their hosts are selected.
+    """
+    session = Session(inventory, options)
+    while True:
+        found = status_table.ask(session)
+        if options.for_programs:
+            document = {"cluster": session.cluster.name, "green": found.green, **found.document()}
+            open_ports = [] if misleads(found.out_of_date) else status_table.unprotected_ports(session)
+            print_document({**document, "open_ports": open_ports}, options.output)
+        else:
+            if watch:
+                click.clear()
+                click.echo(f"{time.strftime('%H:%M:%S')}, every {watch:g} s")
+            status_table.show(session, found)
+        if not watch:
+            return ExitCode.OK if found.green else ExitCode.FAILED
+        time.sleep(watch)

@@ -1,0 +1,1 @@
+"""Commands for trying mesosctl on this machine."""

@@ -1,0 +1,128 @@
+"""`mesosctl patch` and `reboot`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import click
+
+from mesosctl.cli import outcome
+from mesosctl.cli.common import RunOptions, accept_option, dry_run_option, run_options_without, yes_option
+from mesosctl.cli.connection import connection_options, host_session
+from mesosctl.cli.maintain.draining import runs_document, timeout_option, unmoved_lines
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.model import Cluster, Role
+from mesosctl.operations.patch.needs import ON_REQUEST
+from mesosctl.operations.patch.operation import Patch, PatchPlan
+from mesosctl.operations.patch.planning import Turn, is_server
+from mesosctl.tasks.refusal import some
+from mesosctl.text import host_list, plural
+
+
+def _options(function: Callable[..., Any]) -> Any:
+    on_hosts = run_options_without("timeout", "output")
+    return dry_run_option(yes_option(accept_option(timeout_option(on_hosts(connection_options(function))))))
+
+
+@click.command(short_help="Install OS updates and reboot where needed, while apps keep running.")
+@outcome.documented("patch")
+@_options
+def patch(timeout: float, **options: Any) -> ExitCode:
+    """Install OS updates and reboot where needed, while apps keep running.
+
+    A canary goes first. The servers and ingress hosts follow one at a time, the leaders last. Then come the agents, up
+    to a tenth of them at a time and at most --parallel. An agent is drained before its reboot and returned to service
+    afterwards. The first failure stops the run; run it again to continue. Mesos and ZooKeeper keep their versions: use
+    `mesosctl upgrade` for those.
+    """
+    return _perform(Patch(with_updates=True, timeout=timeout), **options)
+
+
+@click.command(short_help="Reboot hosts in a safe order, draining their agents first.")
+@outcome.documented("reboot")
+@_options
+def reboot(timeout: float, **options: Any) -> ExitCode:
+    """Reboot all hosts, or those selected with --limit, while apps keep running.
+
+    Works like `mesosctl patch`, without installing updates. If it is interrupted, run it again: hosts that have been
+    rebooted are skipped.
+    """
+    return _perform(Patch(with_updates=False, timeout=timeout), **options)
+
+
+def _perform(
+    operation: Patch,
+    *,
+    dry_run: bool,
+    yes: bool,
+    accepted: tuple[str, ...],
+    options: RunOptions,
+    connection: ClusterConnection,
+) -> ExitCode:
+    session = host_session(connection, options)
+    session.expect_question(answered=yes or dry_run)
+    name = session.cluster.name
+    outcome.note(cluster=name, hosts=[], rebooted=[])
+
+    def show(plan: PatchPlan) -> None:
+        for turn in plan.turns:
+            needs = turn.needs
+            item = outcome.add("hosts", host=turn.host.name, updates=needs.updates, reboot=needs.reboot, down=turn.down)
+            item.update(job_runs=runs_document(turn.moves))
+        if plan.turns:
+            click.echo("\n".join(_plan_lines(plan, session.cluster)))
+
+    done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accepted, show=show)
+    if not done.plan.pending:
+        click.echo(f"{operation.action} {name}: all hosts are up to date, and none needs a reboot")
+    elif not done.outcome:
+        return ExitCode.CHANGES_PENDING
+    else:
+        outcome.note(rebooted=done.outcome.rebooted)
+        updated = sum(bool(turn.needs.updates) for turn in done.plan.turns)
+        parts = [f"updated {plural(updated, 'host')}"] if updated else []
+        rebooted = host_list(done.outcome.rebooted, 60)
+        parts.append(f"rebooted {rebooted}" if rebooted else "no reboot was needed")
+        click.echo(f"\n{operation.action} {name}: {'; '.join(parts)}")
+    return ExitCode.OK
+
+
+def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
+    if plan.is_resumed:
+        yield "This will continue a run that was interrupted."
+    yield "The hosts will be handled in this order, unless the leaders change:"
+    for turn in plan.turns:
+        is_canary = turn is plan.turns[0] and len(plan.turns) > 1 and not plan.is_resumed
+        yield f"  {click.style(turn.host.name, bold=True)}{' (canary)' * is_canary}: {_work(turn)}"
+        yield from (f"    {line}" for line in _effects(turn, cluster))
+    if (size := min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))) > 1:
+        yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."
+
+
+def _work(turn: Turn) -> str:
+    needs = turn.needs
+    if not needs.updates:
+        reason = f" ({needs.reboot})" * (needs.reboot != ON_REQUEST)
+        return f"reboot{reason}" if needs.reboot else "return its agent to service"
+    updates = f"{plural(len(needs.updates), 'update')} ({some(needs.updates, 'packages')})"
+    return f"{updates}, then a reboot" + ("" if needs.reboot else " if needed")
+
+
+def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
+    down = click.style("will be down", fg="red")
+    if turn.moves:
+        for move in turn.moves.moves:
+            if move.killed:
+                share = f": {move.killed} of {move.instances} instances" * (move.killed < move.instances)
+                yield f"{move.app}{share} {down} during the reboot, because {move.reason}"
+        yield from unmoved_lines(turn.moves)
+    elif turn.host.has(Role.AGENT):
+        yield "its agent is not registered, so any tasks there cannot be moved first"
+    if turn.host.has(Role.INGRESS) and len(cluster.with_role(Role.INGRESS)) == 1:
+        yield f"the ingress {down} during the reboot, because no other host has that role"
+    for role, fewest in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
+        if turn.host.has(role) and len(cluster.with_role(role)) < fewest:
+            yield f"the role {role} has no redundancy: during the reboot, tasks will keep running but none will start"
+            break

@@ -1,0 +1,97 @@
+"""`mesosctl remove` and `replace`."""
+
+from __future__ import annotations
+
+import click
+
+from mesosctl.cli import outcome
+from mesosctl.cli.common import RunOptions
+from mesosctl.cli.connection import host_session
+from mesosctl.cli.maintain.draining import departure_options, finish_departure, show_departed, show_departure
+from mesosctl.cli.output.transfer import meter
+from mesosctl.errors import ExitCode
+from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.model import Role
+from mesosctl.operations.remove import Remove, has_left_inventory, host_named
+from mesosctl.operations.replace import Replace, Succession
+
+
+@click.command(short_help="Take a host out of the cluster permanently.")
+@outcome.documented("remove")
+@click.argument("host")
+@departure_options("HOST")
+def remove(
+    host: str,
+    force: bool,
+    delete_volumes: bool,
+    dry_run: bool,
+    yes: bool,
+    timeout: float,
+    options: RunOptions,
+    connection: ClusterConnection,
+) -> ExitCode:
+    """Take HOST out of the cluster permanently.
+
+    Apps with persistent volumes move to other agents with their data. Replacements of the other tasks start first, as
+    with `drain`. Its ZooKeeper server leaves the ensemble, and everything that mesosctl installed is removed, with all
+    data and logs. Finally the host is deleted from the inventory. Lists all this and asks first. If it is interrupted,
+    run it again.
+    """
+    session = host_session(connection, options)
+    if has_left_inventory(session.cluster, host):
+        return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
+    operation = Remove(host_named(session.cluster, host), force, timeout, delete_volumes, meter)
+    outcome.note(cluster=session.cluster.name, host=host)
+    session.perform(operation, yes=yes, dry_run=dry_run, show=lambda plan: show_departure(plan, session))
+    if dry_run:
+        return ExitCode.CHANGES_PENDING
+    show_departed(session.cluster, host, f"{host} has been removed")
+    return ExitCode.OK
+
+
+@click.command(short_help="Replace a host with a new one.")
+@outcome.documented("replace")
+@click.argument("old")
+@click.argument("new", metavar="NEW=ADDRESS")
+@departure_options("OLD")
+def replace(
+    old: str,
+    new: str,
+    force: bool,
+    delete_volumes: bool,
+    dry_run: bool,
+    yes: bool,
+    timeout: float,
+    options: RunOptions,
+    connection: ClusterConnection,
+) -> ExitCode:
+    """Replace the host OLD with a new host, NEW, which gets the same roles and settings.
+
+    NEW joins first, and then OLD is removed as with `remove`. With --force OLD is not contacted: its ZooKeeper server
+    loses its vote, NEW joins with an id of its own, and no host answers OLD if it returns. Lists all this and asks.
+    If it is interrupted, run it again.
+    """
+
+    def show(plan: Succession) -> None:
+        host, keys = plan.new, [scan.key.fingerprint for scan in plan.host_keys if scan.key]
+        outcome.note(
+            new={"host": host.name, "address": host.address, "zookeeper_id": host.zookeeper_id, "host_keys": keys}
+        )
+        click.echo(f"  {host.name} ({host.address}) will get the settings of {old}: {', '.join(sorted(host.roles))}")
+        for key in keys:
+            click.echo(f"  {host.name} will be trusted by its SSH host key {key}")
+        if host.has(Role.ZOOKEEPER):
+            click.echo(f"  ZooKeeper: {host.name} will join as server {host.zookeeper_id}")
+        show_departure(plan.departure, session)
+
+    session = host_session(connection, options)
+    if has_left_inventory(session.cluster, old):
+        return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
+    removal = Remove(host_named(session.cluster, old), force, timeout, delete_volumes, meter)
+    operation = Replace(session.cluster, removal, new)
+    outcome.note(cluster=session.cluster.name, host=old)
+    done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)
+    if dry_run:
+        return ExitCode.CHANGES_PENDING
+    show_departed(session.cluster, old, f"{done.plan.new.name} has replaced {old}")
+    return ExitCode.OK

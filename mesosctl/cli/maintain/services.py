@@ -1,0 +1,104 @@
+"""`mesosctl start-cluster`, `stop-cluster` and `restart`."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from pathlib import Path
+
+import click
+
+from mesosctl.cli.common import (
+    RunOptions,
+    change_options,
+    dry_run_option,
+    inventory_only_option,
+    inventory_option,
+    run_options,
+    yes_option,
+)
+from mesosctl.cli.output import status_table
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode, UsageError
+from mesosctl.inspection.logs import service_named
+from mesosctl.operations import services
+from mesosctl.operations.base import Impact, StepsOperation
+from mesosctl.operations.preconditions import no_disaster
+from mesosctl.tasks.marathon.service import READY_TIMEOUT
+from mesosctl.text import host_list
+
+
+@click.command(short_help="Start the services of the cluster.")
+@inventory_option
+@dry_run_option
+@run_options
+def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
+    """Start the services of the cluster.
+
+    Starts ZooKeeper first, then the masters, the agents and Marathon. Returns once every service is ready: ZooKeeper
+    has a quorum and a leader, one master leads, all agents are registered with it, and one Marathon leads and is
+    connected to it. Running services are not restarted unless their configuration has changed. Exits with 1 if a
+    service does not become ready, and shows the end of its log.
+    """
+    session = Session(inventory, options)
+    requires = [no_disaster] if session.context.is_whole else []
+    operation = StepsOperation(action="start-cluster", steps=services.start_steps(), requires=requires)
+    code = session.apply(operation, yes=True, dry_run=dry_run)
+    if dry_run or code is not ExitCode.OK:
+        return code
+    found = status_table.ask(session)
+    patience = time.monotonic() + READY_TIMEOUT
+    while found.trouble and not found.disasters and time.monotonic() < patience:
+        time.sleep(1)  # a new leader of Marathon subscribes a moment later
+        found = status_table.ask(session)
+    if not options.for_programs:
+        status_table.show(session, found)
+    return ExitCode.OK if found.green else ExitCode.FAILED
+
+
+@click.command(short_help="Stop the services of the cluster.")
+@inventory_option
+@dry_run_option
+@yes_option
+@run_options
+def stop_cluster(inventory: Path, dry_run: bool, yes: bool, options: RunOptions) -> ExitCode:
+    """Stop the services of the cluster, on all hosts or those given by --limit.
+
+    Asks first. Stops Marathon first, then the agents, the masters and ZooKeeper. The services stay enabled and start
+    again after a reboot. Tasks keep running for a while without their agent, as after a failure.
+    """
+    session = Session(inventory, options)
+    question = f"Stop these services of {session.cluster.name}? Tasks will keep running."
+    operation = StepsOperation(
+        action="stop-cluster", steps=services.stop_steps(), question=question, known_impact=Impact(is_watched=False)
+    )
+    return session.apply(operation, yes=yes, dry_run=dry_run)
+
+
+@click.command(short_help="Restart a service on all its hosts, without an outage.")
+@click.argument("service")
+@inventory_only_option
+@change_options
+@run_options
+def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOptions) -> ExitCode:
+    """Restart SERVICE on all its hosts, or those given by --limit, without an outage.
+
+    SERVICE is a service or a role, such as mesos-master or marathon. ZooKeeper servers, masters and Marathons restart
+    one at a time, the leader last. One agent restarts first, then the others in batches; tasks keep running. Each
+    must be ready before the next one restarts, and the first failure stops the restart.
+    """
+    component = service_named(service)
+    session = Session(inventory, options)
+    hosts = [host.name for host in session.limit.hosts if host.has(component.role)]
+    if not hosts:
+        raise UsageError(f"no selected host runs {component.service}")
+    operation = StepsOperation(
+        action=f"restart {component.service}",
+        steps=[services.restart_step(component, secrets.token_hex(4))],
+        question=f"Restart {component.service} on {host_list(hosts, 60)}?",
+        known_impact=Impact(),
+    )
+    code = session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
+    if not dry_run and code is not ExitCode.INTERRUPTED:
+        session.say(f"\nNext: mesosctl {'status' if code is ExitCode.OK else 'doctor, then run this again'}")
+    return code

@@ -1,0 +1,53 @@
+"""Shows the tasks that a restore or a recovery ends, and the volumes that it releases."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
+from typing import TYPE_CHECKING
+
+import click
+
+from mesosctl.cli import outcome
+from mesosctl.text import host_list, plural
+
+if TYPE_CHECKING:
+    from mesosctl.clients.volumes import Task, Volume
+    from mesosctl.operations.orphaned_workloads import Losses
+
+
+def loss_lines(losses: Losses) -> Iterator[str]:
+    for line in (*task_lines(losses.tasks, "will end"), *losses.volume_lines()):
+        yield click.style(line, fg="red")
+    yield from ownerless_lines(losses.ownerless)
+    if losses.unasked:
+        yield f"{host_list(losses.unasked, 60)} is not responding: any newer tasks there will be killed once it is back"
+    elif not losses.tasks and not losses.volumes:
+        yield "no task will end, and no volume will be released"
+
+
+def task_lines(tasks: Iterable[Task], fate: str) -> Iterator[str]:
+    hosts = defaultdict(list)
+    for task in tasks:
+        hosts[task.app].append(task.host)
+    for app, names in sorted(hosts.items()):
+        yield f"{plural(len(names), 'task')} of {app} {fate}, on {host_list(sorted(set(names)), 60)}"
+
+
+def ownerless_lines(volumes: Iterable[Volume]) -> Iterator[str]:
+    for volume in volumes:
+        yield f"the volume of {volume.app} on {volume.host} will stay, but no app will use it\n    {volume.path}"
+
+
+def note_losses(losses: Losses) -> None:
+    """Put the same into the command's document."""
+    volumes = [
+        {"app": each.app, "host": each.host, "id": each.id, "path": each.path, "trash": each.host in losses.trash}
+        for each in losses.volumes
+    ]
+    note_ending(losses.tasks)
+    outcome.note(released_volumes=volumes, unasked_agents=list(losses.unasked))
+
+
+def note_ending(tasks: Iterable[Task]) -> None:
+    outcome.note(ending_tasks=[{"app": task.app, "host": task.host, "id": task.id} for task in tasks])

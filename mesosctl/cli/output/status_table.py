@@ -1,0 +1,145 @@
+"""The status of a cluster as people read it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+import click
+
+from mesosctl.cli.layout import wrapped
+from mesosctl.cli.output import versions
+from mesosctl.cli.output.health_lines import app_lines, certificate_lines
+from mesosctl.cli.output.summary import duration
+from mesosctl.cli.session import Session
+from mesosctl.inspection import control_machine
+from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
+from mesosctl.model import Cluster
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import OPERATOR
+from mesosctl.tasks.components import COMPONENTS, open_ports
+from mesosctl.tasks.status import Description, HostStatus, ServiceState
+from mesosctl.text import host_list, plural
+
+NONE = "none"
+COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
+WIDTHS = (12, 0)
+"""Widths of the last columns: mode and clients."""
+
+
+def ask(session: Session) -> ClusterStatus:
+    with session.run("status") as run:
+        found = with_disasters(run, gather(run))
+    if run.report.interrupted:
+        raise KeyboardInterrupt
+    return found
+
+
+def show(session: Session, found: ClusterStatus) -> None:
+    if control_machine.misleads(found.out_of_date):
+        lines = [*_out_of_date(found), f"status {session.cluster.name}: unknown"]
+    else:
+        lines = [*_table(found.hosts), *_failures(found.hosts), *_verdict(session, found)]
+    for line in lines:
+        click.echo(wrapped(line))
+
+
+def unprotected_ports(session: Session) -> list[int]:
+    return [port.number for ports in open_ports(session.cluster).values() for port in ports]
+
+
+def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+    name_width = max(4, *(len(host.host) for host in hosts)) + 2
+    width = max(12, *(len(service.name) for host in hosts for service in host.services), 0) + 2
+    head = f"{'HOST':<{name_width}}{'SERVICE':<{width}}{'STATE':<11}{'ENABLED':<9}{'SINCE':<14}"
+    yield f"{head}{'MODE':<12}CLIENTS"
+    for host in hosts:
+        for service in host.services:
+            state = click.style(f"{service.state:<11}", fg="green" if service.state == "active" else "red")
+            enabled = click.style(f"{'yes' if service.enabled else 'no':<9}", fg=None if service.enabled else "red")
+            since = _since(service)
+            line = f"{host.host:<{name_width}}{service.name:<{width}}{state}{enabled}{since:<14}"
+            yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
+        if host.failure:
+            yield f"{host.host:<{name_width}}{'':<{width}}{click.style('down', fg='red')}: {host.failure.cause}"
+        elif not host.services:
+            yield f"{host.host:<{name_width}}{'-':<{width}}up"
+
+
+def _since(service: ServiceState) -> str:
+    if service.seconds is None:
+        return "-"
+    days, seconds = divmod(int(service.seconds), 86400)
+    hours, minutes = seconds // 3600, seconds % 3600 // 60
+    if days:
+        return f"{days} d {hours} h"
+    return f"{hours} h {minutes} min" if hours else duration(seconds)
+
+
+def _restarts(service: ServiceState) -> str:
+    return f"  {plural(service.restarts, 'restart')} by systemd" if service.restarts else ""
+
+
+def _mode(host: HostStatus, service: str) -> str:
+    """The last columns of a service: its mode, and for ZooKeeper the number of clients."""
+    standing = next((host.standings.get(each.role) for each in COMPONENTS if each.service == service), None)
+    if not standing:
+        return ""
+    first, *others = standing.columns
+    text = "".join(f"{cell:<{width}}" for cell, width in zip((first or NONE, *others), WIDTHS, strict=False))
+    return text if first else text.replace(NONE, click.style(NONE, fg="red"), 1)
+
+
+def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+    for host in hosts:
+        for failure in (*([host.failure] if host.failure else []), *host.problems):
+            yield ""
+            yield click.style(f"{host.host}: {failure.cause}: ", fg="red") + failure.message.replace("\n", "\n  ")
+            if failure.fix:
+                yield f"  → {failure.fix}"
+
+
+def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
+    yield ""
+    unasked = frozenset(host.host for host in found.hosts if host.failure)
+    for component in COMPONENTS:
+        if health := found.healths.get(component.probe.summary_key):
+            yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
+    for disaster in found.disasters:
+        yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
+        yield f"  → {disaster.fix}"
+    yield from app_lines(found)
+    yield from certificate_lines(session.cluster, found)
+    yield from versions.present(session.cluster, found.hosts)
+    yield from versions.unfinalized(found.hosts)
+    overall = (
+        click.style("green", fg="green", bold=True) if found.green else click.style("not green", fg="red", bold=True)
+    )
+    if ports := unprotected_ports(session):
+        yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
+    yield from _out_of_date(found) if found.out_of_date else login_lines(session.cluster)
+    if not found.green:
+        yield "Run mesosctl doctor to see the causes and how to fix them"
+    yield f"status {session.cluster.name}: {overall}"
+
+
+def _out_of_date(status: ClusterStatus) -> Iterator[str]:
+    if refusal := status.out_of_date:
+        yield click.style(refusal.what[0].upper() + refusal.what[1:], fg="yellow", bold=True)
+        yield f"  → {refusal.fix}"
+
+
+def login_lines(cluster: Cluster) -> Iterator[str]:
+    """How people log in to the pages of a secured cluster."""
+    state = ClusterState(cluster.state_dir)
+    if cluster.secure and state.password.exists():
+        yield f"Log in to the pages and APIs as {OPERATOR}, with the password in {state.password}"
+        yield f"Browsers trust the pages once you import {state.authorities}"
+
+
+def _description(found: Description, unasked: frozenset[str]) -> str:
+    silent = [name for name in found.missing if name in unasked]
+    absent = [name for name in found.missing if name not in unasked]
+    parts = [click.style(found.verdict, fg=COLOURS[found.level], bold=True), *found.details]
+    parts += [f"not participating: {host_list(absent, 60)}"] if absent else []
+    parts += [f"did not respond: {host_list(silent, 60)}"] if silent else []
+    return "; ".join([*parts, click.style(found.trouble, fg="red")] if found.trouble else parts)

@@ -1,0 +1,104 @@
+"""`mesosctl recover quorum`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+
+from mesosctl.cli import outcome
+from mesosctl.cli.backup.files import show
+from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_option, run_options_without, yes_option
+from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode
+from mesosctl.model import Role, learned
+from mesosctl.operations.orphaned_workloads import LOST_VOLUMES
+from mesosctl.operations.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
+from mesosctl.text import host_list, plural
+
+
+@click.command(short_help="Rebuild ZooKeeper after most of its servers are permanently lost.")
+@outcome.documented("recover quorum")
+@click.argument("hosts", nargs=-1, required=True, metavar="HOST...")
+@inventory_only_option
+@click.option(
+    "--accept",
+    type=click.Choice([LOST_VOLUMES]),
+    multiple=True,
+    help="Release volumes that the surviving data do not have.",
+)
+@dry_run_option
+@yes_option
+@run_options_without("limit", "output")
+def quorum(
+    hosts: tuple[str, ...], inventory: Path, accept: tuple[str, ...], dry_run: bool, yes: bool, options: RunOptions
+) -> ExitCode:
+    """Rebuild ZooKeeper from the survivor with the newest data, after most of its servers are lost for good.
+
+    Name every lost HOST. They must be switched off, which you confirm by typing `off`, or with --yes. Refused if this
+    machine or another host still reaches one. They leave the inventory with all their roles, and are cut off in case
+    they return. The survivors' data are copied first. Tasks keep running, unless those data lack them. If it is
+    interrupted, run it again.
+    """
+    session = Session(inventory, options)
+    outcome.note(cluster=session.cluster.name, lost_hosts=list(hosts))
+    operation = RecoverQuorum(session.cluster, hosts)
+    session.expect_question(answered=yes or dry_run)
+
+    def show_plan(plan: Rebuild) -> None:
+        _note(plan)
+        if plan.resumed:
+            click.echo("This will continue a recovery that was interrupted.")
+        show(f"{session.cluster.name} will continue without {host_list(hosts, 60)}:", _lines(plan))
+
+    try:
+        done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
+    except RebuildRefusal as refusal:
+        _note(refusal.plan)
+        raise
+    if dry_run:
+        return ExitCode.CHANGES_PENDING
+    servers = len(done.plan.after.with_role(Role.ZOOKEEPER))
+    click.echo(f"\nZooKeeper has a quorum again, with {plural(servers, 'server')}. Next: mesosctl status")
+    if servers < 3:
+        ids = "" if session.cluster.origins.has_lists else f", each with a zookeeper_id above {_highest_id(session)}"
+        click.echo(
+            "None of them may fail. To get back to three, give further hosts the roles zookeeper, master and marathon\n"
+            f"in {inventory.name}{ids}. "
+            "Then: mesosctl hosts trust && mesosctl bootstrap"
+        )
+    return ExitCode.OK
+
+
+def _highest_id(session: Session) -> int:
+    return learned.next_zookeeper_id(session.cluster) - 1
+
+
+def _members(plan: Rebuild, role: Role) -> list[str]:
+    return [host.name for host in plan.after.with_role(role)]
+
+
+def _note(plan: Rebuild) -> None:
+    outcome.note(resumed=plan.resumed, newest=plan.newest, zookeeper_members=_members(plan, Role.ZOOKEEPER))
+    note_losses(plan.losses)
+
+
+def _lines(plan: Rebuild) -> Iterator[str]:
+    positions = ", ".join(f"{name} at {state.zxid:#x}" for name, state in plan.survivors.items())
+    yield f"ZooKeeper will be rebuilt from the data of {plan.newest} (last transaction: {positions})"
+    yield "changes that only the lost servers had will be gone"
+    if not plan.resumed:
+        yield f"each survivor will first copy its data to {plan.after.zookeeper.data_dir}/{plan.copy_name}"
+    yield f"ZooKeeper servers afterwards: {host_list(_members(plan, Role.ZOOKEEPER), 60)}"
+    if masters := _members(plan, Role.MASTER):
+        yield f"masters afterwards: {host_list(masters, 60)}, with a quorum of {plan.after.mesos.quorum}"
+    if marathons := _members(plan, Role.MARATHON):
+        yield f"Marathons afterwards: {host_list(marathons, 60)}"
+    if agents := [host.name for host in plan.lost if host.has(Role.AGENT)]:
+        text = f"the tasks of {host_list(agents, 60)} will be replaced; apps with a volume there will get an empty one"
+        yield click.style(text, fg="yellow")
+    yield from loss_lines(plan.losses)
+    yield "ZooKeeper, masters, agents and Marathon will restart"
+    yield f"{plan.after.path.name}: the lost hosts will be deleted, and their addresses added to lost_hosts"

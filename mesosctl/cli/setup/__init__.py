@@ -1,0 +1,1 @@
+"""Commands that describe, check and set up a cluster."""

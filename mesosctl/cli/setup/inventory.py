@@ -1,0 +1,245 @@
+"""`mesosctl init`, `validate`, `schema` and `inventory`: write, check, describe and convert an inventory."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from mesosctl.cli.common import (
+    Function,
+    RunOptions,
+    ask_login_option,
+    ask_sudo_option,
+    dry_run_option,
+    inventory_option,
+    output_option,
+    print_document,
+)
+from mesosctl.errors import ExitCode, UsageError
+
+if TYPE_CHECKING:
+    from mesosctl.inventory.effective import EffectiveSetting
+    from mesosctl.inventory.load import Loaded
+
+_VALUE_WIDTH = 32
+
+
+def _role_option(role: str, *names: str, help: str) -> Callable[[Function], Function]:
+    return click.option(*names, role, metavar="HOST,...", multiple=True, help=help)
+
+
+@click.command(short_help="Write a commented inventory for the given hosts.")
+@click.argument("hosts", metavar="[HOST]...", nargs=-1)
+@_role_option("master", "--masters", help="The hosts of the masters. Default: the first three.")
+@_role_option("agent", "--agents", "--slaves", help="The agents, in addition to every HOST without another role.")
+@_role_option("zookeeper", "--zookeepers", help="The hosts of ZooKeeper. Default: the masters.")
+@_role_option("marathon", "--marathons", help="The hosts of Marathon. Default: the masters.")
+@_role_option("ingress", "--ingress", help="The hosts of the ingress. Default: the first two, none with --masters.")
+@_role_option("monitoring", "--monitoring", help="The hosts of Prometheus and Alertmanager.")
+@click.option("--name", default="mesos", show_default=True, help="Name of the cluster.")
+@click.option(
+    "-o",
+    "--output",
+    metavar="FILE",
+    default="inventory.yaml",
+    show_default=True,
+    help="Output file; - for standard output.",
+)
+@click.option(
+    "--key",
+    "key_file",
+    type=click.Path(exists=True, dir_okay=False, path_type=Path),
+    metavar="FILE",
+    help="Private SSH key that opens the hosts (`ssh.key`).",
+)
+@click.option(
+    "--domain",
+    "domains",
+    metavar="NAME",
+    multiple=True,
+    help="Host name of your apps, such as '*.apps.example.com', for the ingress' certificate. Can be repeated.",
+)
+@click.option("--from", "existing", is_flag=True, help="Read a cluster that was set up by hand from these hosts.")
+@click.option("--open", "is_open", is_flag=True, help="Leave out passwords and TLS (`secure: true`).")
+@dry_run_option
+@ask_login_option
+@ask_sudo_option
+@click.pass_context
+def init(
+    ctx: click.Context,
+    /,
+    hosts: tuple[str, ...],
+    name: str,
+    output: str,
+    key_file: Path | None,
+    domains: tuple[str, ...],
+    existing: bool,
+    is_open: bool,
+    dry_run: bool,
+    ask_login: bool,
+    ask_sudo: bool,
+    **by_role: tuple[str, ...],
+) -> int:
+    """Write a commented inventory for the given hosts.
+
+    A HOST is [NAME=][USER@]ADDRESS[:PORT], for example node1=admin@192.0.2.11. With three or more hosts, the first
+    three run ZooKeeper, a Mesos master and Marathon, and the others are agents. The first two are also the ingress,
+    at ports 80 and 443. To choose the roles yourself, use --masters, --agents and the others. The cluster will need
+    passwords and use TLS, unless --open is given. An existing file is never overwritten.
+
+    With --from, the hosts already run a cluster that was set up without mesosctl. They are read over SSH and not
+    changed. The inventory describes what they run, so that mesosctl can take the cluster over.
+    """
+    from mesosctl.inventory.initial import initial, refuse_existing, with_roles, write_new
+    from mesosctl.model import Role
+
+    listed = {role: by_role[role] for role in Role if by_role.get(role)}
+    if existing and listed:
+        raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
+    if not (hosts or listed):
+        raise click.UsageError("Missing argument 'HOST...'.")
+    if domains and (existing or is_open):
+        raise UsageError(
+            f"--domain needs the certificate authority of a secured cluster, which --{'from' if existing else 'open'} "
+            "does not set up",
+            fix="leave out one of the two options",
+        )
+    key_file = key_file and key_file.absolute()
+    done = ExitCode.OK
+    if dry_run and output != "-":
+        refuse_existing(Path(output))
+        output, done = "-", ExitCode.CHANGES_PENDING
+    if existing:
+        from mesosctl.cli.setup.takeover import take_over
+
+        given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
+        options = RunOptions(ask_login=ask_login, ask_sudo=ask_sudo)
+        return take_over(hosts, name if given else None, key_file, output, options) or done
+    if ask_login or ask_sudo:
+        raise UsageError("a password is only needed with --from; otherwise no host is contacted")
+    given_hosts, roles = with_roles(hosts, listed)
+    text = initial(name, given_hosts, secure=not is_open, key_file=key_file, domains=domains, listed=roles)
+    if output == "-":
+        click.echo(text, nl=False)
+        return done
+    write_new(Path(output), text)
+    click.echo(f"{output} written; next: mesosctl bootstrap {output}")
+    return ExitCode.OK
+
+
+@click.command(short_help="Check an inventory and report all problems at once.")
+@click.option("--no-secrets", is_flag=True, help="Do not require the variables and files that secrets refer to.")
+@click.option("--effective", is_flag=True, help="Also list every setting with its value, and where that comes from.")
+@output_option
+@inventory_option
+def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) -> int:
+    """Check an inventory and report all problems at once.
+
+    Exits with 0 if there are no errors (there may be warnings), otherwise with 3.
+    """
+    from mesosctl.inventory.load import read
+
+    loaded = read(inventory, require_secrets=not no_secrets)
+    settings = _effective_settings(loaded) if effective else None
+    if output != "text":
+        _print_document(inventory, loaded, settings, output)
+    else:
+        for problem in loaded.problems:
+            click.echo(str(problem), err=True)
+        for note in _notes(loaded):
+            click.echo(f"note: {note}", err=True)
+        _print_settings(settings or ())
+        click.echo(_summary(inventory, loaded), err=bool(loaded.errors))
+    return ExitCode.INVALID_INVENTORY if loaded.errors else ExitCode.OK
+
+
+@click.command(short_help="Print the JSON Schema of the inventory, for editors.")
+def schema() -> None:
+    """Print the JSON Schema of the inventory, for editors.
+
+    Editors that use the YAML language server find the schema through a first line such as
+    `# yaml-language-server: $schema=mesosctl.schema.json`.
+    """
+    from mesosctl.inventory.schema import json_schema
+
+    print_document(json_schema(), "json")
+
+
+@click.command(short_help="Print the inventory for Ansible.")
+@inventory_option
+@click.option("--ansible", is_flag=True, help="Print JSON as Ansible expects it from an inventory script.")
+@click.option("--list", "_list", is_flag=True, expose_value=False, help="All hosts (called by Ansible).")
+@click.option("--host", "name", metavar="NAME", help="Variables of one host (called by Ansible).")
+def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
+    """Print the inventory for Ansible.
+
+    Each role is a group. Hosts have the connection settings of the inventory, and Ansible accepts only the host keys
+    that mesosctl trusts. Passwords are not printed: Ansible resolves the same references itself. `roles/hosts` calls
+    this command, so `ansible-playbook -i roles/hosts` works with MESOSCTL_INVENTORY or ./inventory.yaml.
+    """
+    from mesosctl.ansible.inventory import AnsibleInventory
+    from mesosctl.inventory.load import load_inventory
+
+    if not ansible:
+        raise UsageError("the format is missing", fix="add --ansible")
+    cluster = load_inventory(inventory, require_secrets=False)
+    found = AnsibleInventory(cluster)
+    if name is not None:
+        try:
+            host = cluster.host(name)
+        except KeyError:
+            raise UsageError(f"the inventory has no host {name}") from None
+        print_document(found.variables(host), "json")
+        return
+    found.write_known_hosts()
+    print_document(found.document(), "json")
+
+
+def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
+    from mesosctl.inventory.effective import effective_settings
+
+    return effective_settings(loaded.cluster, loaded.lines) if loaded.cluster else []
+
+
+def _notes(loaded: Loaded) -> list[str]:
+    from mesosctl.model.origins import notes
+
+    return notes(loaded.cluster.origins.left_out) if loaded.cluster else []
+
+
+def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
+    key_width = max((len(setting.key) for setting in settings), default=0)
+    for setting in settings:
+        origin = click.style(f"# {setting.described_origin}", fg="bright_black")
+        click.echo(f"{setting.key + ':':<{key_width + 1}} {setting.text:<{_VALUE_WIDTH}}  {origin}")
+
+
+def _summary(inventory: Path, loaded: Loaded) -> str:
+    counts = ", ".join(
+        f"{len(found)} {word}{'' if len(found) == 1 else 's'}"
+        for found, word in ((loaded.errors, "error"), (loaded.warnings, "warning"))
+        if found
+    )
+    if loaded.cluster is None:
+        return f"{inventory}: {counts}"
+    hosts = len(loaded.cluster.hosts)
+    valid = f"{inventory}: valid, cluster {loaded.cluster.name} with {hosts} host{'' if hosts == 1 else 's'}"
+    return f"{valid}; {counts}" if counts else valid
+
+
+def _print_document(inventory: Path, loaded: Loaded, settings: Sequence[EffectiveSetting] | None, output: str) -> None:
+    cluster = loaded.cluster
+    result: dict[str, object] = {
+        "inventory": str(inventory),
+        "valid": not loaded.errors,
+        "cluster": cluster.name if cluster else None,
+        "hosts": [host.name for host in cluster.hosts] if cluster else [],
+        "problems": [problem.as_dict() for problem in loaded.problems],
+        "notes": _notes(loaded),
+    }
+    if settings is not None:
+        result["settings"] = [setting.as_dict() for setting in settings]
+    print_document(result, output)

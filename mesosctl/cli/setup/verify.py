@@ -1,0 +1,174 @@
+"""`mesosctl verify`: acceptance checks, on the screen, as JSON and as JUnit XML.
+
+The JSON document: {"cluster": name, "ok": bool, "counts": {"held": n, "broken": n, "not-applicable": n},
+"promises": [{"host": name or "cluster", "chapter": text, "test": name, "promise": text, "status": "held" | "broken" |
+"not-applicable", "message": text, "seconds": number}], "failures": {NAME: {"cause": id, "message": text,
+"fix": text}}}.
+"""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Sequence
+from dataclasses import asdict
+from pathlib import Path
+
+import click
+
+from mesosctl.cli.common import (
+    RunOptions,
+    inventory_option,
+    limit_option,
+    output_option,
+    parallel_option,
+    print_document,
+)
+from mesosctl.cli.output.display import lively
+from mesosctl.cli.session import Session
+from mesosctl.errors import ExitCode, MesosctlError, UsageError
+from mesosctl.model import Role
+from mesosctl.verify.results import FAILED, NOT_APPLICABLE, PASSED, CheckOutcome, VerifyResult, write_junit
+
+MARKS = {
+    PASSED: click.style("ok", fg="green"),
+    FAILED: click.style("failed", fg="red"),
+    NOT_APPLICABLE: click.style("n/a", fg="bright_black"),
+}
+WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
+
+
+@click.command(short_help="Run acceptance checks on the hosts and the cluster.")
+@inventory_option
+@click.option(
+    "--role",
+    type=click.Choice([*(str(each) for each in Role), "slave"]),
+    help="Only the checks for hosts with this role.",
+)
+@click.option(
+    "-k",
+    "words",
+    default="",
+    metavar="EXPRESSION",
+    help="Only checks whose name, module or host matches, like pytest's -k: 'proxy and not git'.",
+)
+@click.option(
+    "--suite",
+    "folders",
+    type=click.Path(exists=True, file_okay=False, path_type=Path),
+    metavar="DIR",
+    multiple=True,
+    help="Also run the tests in this folder (docs/ansible.md). Repeatable.",
+)
+@limit_option
+@click.option("--junit", type=click.Path(dir_okay=False, path_type=Path), metavar="FILE", help="Also write JUnit XML.")
+@parallel_option
+@click.option("--ask-password", "ask_login", is_flag=True, help="Prompt for the hosts' login password.")
+@click.option("-K", "--ask-sudo-password", "ask_sudo", is_flag=True, help="Prompt for the hosts' sudo password.")
+@output_option
+@click.option("-v", "--verbose", is_flag=True, help="Also list the checks that pass.")
+def verify(
+    inventory: Path, role: str | None, words: str, folders: tuple[Path, ...], junit: Path | None, **given: object
+) -> ExitCode:
+    """Run acceptance checks on the hosts and the cluster.
+
+    A testinfra suite checks each host over SSH, and the cluster as a whole unless --limit excludes hosts: files, modes
+    and owners, services, the proxy settings of every tool, SELinux, ZooKeeper's quorum, one leading master, registered
+    agents, a leading Marathon. Runs a short-lived task on each agent, and changes nothing else. Exits with 0 if all
+    checks pass, with 1 if one fails or a host cannot be reached.
+    """
+    options = RunOptions(**given)  # type: ignore[arg-type]
+    if junit and not junit.absolute().parent.is_dir():
+        raise UsageError(f"--junit: the folder {junit.parent} does not exist")
+    session = Session(inventory, options)
+    found = _look(session, Role.AGENT if role == "slave" else Role(role) if role else None, words, folders)
+    if not found:
+        raise MesosctlError(
+            "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
+        )
+    if options.for_programs:
+        print_document(_document(session.cluster.name, found), options.output)
+    else:
+        _show(session.cluster.name, found, verbose=options.verbose)
+    if junit:
+        write_junit(junit, session.cluster.name, found)
+    return ExitCode.OK if _holds(found) else ExitCode.FAILED
+
+
+def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, ...]) -> list[VerifyResult]:
+    """The findings in the inventory's order, the cluster's last; progress is shown on a terminal."""
+    from mesosctl.verify.run import Selection, run
+
+    hosts = tuple(session.limit.hosts)
+    order = {host.name: index for index, host in enumerate(hosts)}
+    found: list[VerifyResult] = []
+
+    def tell(finding: VerifyResult) -> None:
+        found.append(finding)
+        progress.update(1)
+
+    with click.progressbar(
+        length=len(hosts) + 1,
+        label=f"verify {session.cluster.name}",
+        file=sys.stderr,
+        hidden=not lively(sys.stderr),
+    ) as progress:
+        run(session.cluster, Selection(hosts, role, words, folders), parallel=session.options.parallel, tell=tell)
+    return sorted(found, key=lambda finding: order.get(finding.host, len(order)))
+
+
+def _outcomes(found: Sequence[VerifyResult]) -> list[CheckOutcome]:
+    return [outcome for finding in found for outcome in finding.outcomes]
+
+
+def _holds(found: Sequence[VerifyResult]) -> bool:
+    return not any(finding.failure for finding in found) and all(each.status != FAILED for each in _outcomes(found))
+
+
+def _document(cluster: str, found: Sequence[VerifyResult]) -> dict[str, object]:
+    return {
+        "cluster": cluster,
+        "ok": _holds(found),
+        "counts": _counts(found),
+        "promises": [asdict(each) for each in _outcomes(found)],
+        "failures": {finding.host: asdict(finding.failure) for finding in found if finding.failure},
+    }
+
+
+def _counts(found: Sequence[VerifyResult]) -> dict[str, int]:
+    outcomes = _outcomes(found)
+    return {status: sum(each.status == status for each in outcomes) for status in MARKS}
+
+
+def _show(cluster: str, found: Sequence[VerifyResult], *, verbose: bool) -> None:
+    """Prints the failed checks of each host, or all checks, and then the verdict."""
+    width = max(len(finding.host) for finding in found)
+    for finding in found:
+        _show_place(finding, width, verbose=verbose)
+    counts = _counts(found)
+    verdict = click.style("passed", fg="green", bold=True)
+    counted = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
+    unasked = sum(bool(finding.failure) for finding in found)
+    if unasked:
+        verdict = click.style("unknown", fg="yellow", bold=True)
+        counted += f", {unasked} not checked"
+    if counts[FAILED]:
+        verdict = click.style("failed", fg="red", bold=True)
+    click.echo(f"\nverify {cluster}: {verdict}; {counted}")
+    if counts[FAILED]:
+        click.echo("→ mesosctl plan shows what bootstrap would fix, mesosctl status what start-cluster would start")
+
+
+def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
+    counts = _counts([finding])
+    said = f"{counts[PASSED]} of {counts[PASSED] + counts[FAILED]} checks passed"
+    if finding.failure:
+        said = click.style(f"not checked: {finding.failure.message}", fg="red")
+    elif counts[FAILED]:
+        said = click.style(said, fg="red")
+    click.echo(f"{finding.host:<{width}}  {said}")
+    if finding.failure and finding.failure.fix:
+        click.echo(f"{'':<{width}}  → {finding.failure.fix}")
+    for each in finding.outcomes:
+        if verbose or each.status == FAILED:
+            tail = f": {each.message}" if each.message else ""
+            click.echo(f"{'':<{width}}  {MARKS[each.status]}  {each.chapter}: {each.promise}{tail}  [{each.test}]")

@@ -1,0 +1,1 @@
+"""Commands for what apps use, and for any request to the cluster's APIs."""

@@ -1,0 +1,174 @@
+"""Finds out what is in the places that a run would take (`mesosctl.tasks.claims`) and that are not ours by record.
+
+A host where all of them are on record is not asked. `mesosctl.tasks.safety_checks.ownership` refuses what is found.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import secrets
+import shlex
+from collections.abc import Iterator
+from dataclasses import replace
+from typing import NamedTuple
+
+from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.host_program import Execute
+from mesosctl.engine.scripts import TELL, script
+from mesosctl.facts import Facts, network
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
+from mesosctl.model import Cluster, Host
+from mesosctl.resources.program import assemble, entry_words, without_comments
+from mesosctl.resources.types import Directory
+from mesosctl.tasks import claims as places
+from mesosctl.tasks.claims import Claims
+
+
+class PortHolder(NamedTuple):
+    """A process that listens on a port; `-` for a unit or program that is unknown."""
+
+    unit: str
+    program: str
+    place: str
+    """`host` or `container`."""
+    name: str
+
+
+def with_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+    """The facts of a host, with what is in the way of `bootstrap`. Raises TransportError."""
+    facts = _with_networks(cluster, host, facts, execute)
+    return inspected(places.of(cluster, host, facts), host.name, facts, execute)
+
+
+def _with_networks(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
+    """An engine that is about to start takes a network for its bridge, so the host's routes and peers matter."""
+    variables = network.variables(cluster, host)
+    if facts.docker_engine.running or not variables["bridged"]:
+        return facts
+    program = without_comments(script("facts/network.sh", variables | {"new_bridge": "1", "deep": "1"}))
+    return replace(facts, network=network.read(_ask(host.name, ['note() { tell "$@"; }\n', program], execute)))
+
+
+def _ask(host: str, steps: list[str], execute: Execute) -> PrintedValues:
+    nonce = secrets.token_hex(8)
+    answer = PrintedValues(nonce)
+    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.line)
+    if not answer.complete:
+        raise lost(host)
+    return answer
+
+
+def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
+    """The facts of a host, with what is in these places."""
+    calls = [f"{shlex.join(call)}\n" for call in _calls(claims, facts)]
+    if not calls:
+        return facts
+    managed = " ".join(directory.path for directory in claims.directories)
+    functions = without_comments(script("facts/claim_conflicts.sh", {"managed": managed}))
+    answer = _ask(host, [functions, "open_state\n", *calls], execute)
+    own_paths = facts.ownership.paths.union(answer.all("marked"))
+    installed = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
+    holders = _holders(answer)
+    own_ports = {
+        port.number
+        for port in claims.ports
+        if any(_is_ours(holder, port.program, installed, facts) for holder in holders.get(port.number, ()))
+    }
+    occupants: tuple[Occupant, ...] = (
+        *_listeners(claims, {port: found for port, found in holders.items() if port not in own_ports}),
+        *_files(claims, installed, answer),
+        *_directories(claims, answer),
+    )
+    ownership = replace(facts.ownership, own_ports=facts.ownership.own_ports | own_ports, occupants=occupants)
+    return replace(facts, ownership=ownership)
+
+
+def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:
+    recorded = facts.ownership.paths
+    paths = [file.path for file in claims.files]
+    paths += [
+        path for service, unit in claims.units.items() if unit not in recorded for path in places.unit_paths(service)
+    ]
+    yield from (("inspect_file", path) for path in dict.fromkeys(paths) if path not in recorded)
+    for directory in claims.directories:
+        if directory.path not in recorded:
+            yield "inspect_directory", directory.path, entry_words(directory.entries), _mention(directory.path)
+    yield from (
+        ("inspect_port", str(port.number)) for port in claims.ports if port.number in facts.ownership.busy_ports
+    )
+
+
+def _mention(path: str) -> str:
+    """An extended regular expression for a path in a configuration file, but not for a longer path."""
+    escaped = re.sub(r"[.+]", r"[\g<0>]", path)
+    return f"(^|[^A-Za-z0-9_./-]){escaped}([^A-Za-z0-9_./-]|$)"
+
+
+def _files(claims: Claims, installed: set[str], answer: PrintedValues) -> Iterator[ForeignFile]:
+    """A file that already has the right content would not be replaced."""
+    digests = {path: text.split()[0] for path, text in answer.pairs("file")}
+    services = {path: name for name in claims.units if name not in installed for path in places.unit_paths(name)}
+    for file in claims.files:
+        services[file.path] = file.notify[0]
+        if digests.get(file.path) == hashlib.sha256(file.content.encode()).hexdigest():
+            del services[file.path]
+    return (ForeignFile(service=services[path], path=path) for path in digests if path in services)
+
+
+def _directories(claims: Claims, answer: PrintedValues) -> Iterator[ForeignDirectory]:
+    modes = dict(answer.pairs("directory"))
+    file_paths = {file.path for file in claims.files}
+
+    def names(kind: str, path: str) -> tuple[str, ...]:
+        """Configuration files among them are judged as files."""
+        listed = dict(answer.pairs(kind))[path].split("/")
+        return tuple(name for name in listed if name and f"{path}/{name}" not in file_paths)
+
+    for directory in (directory for directory in claims.directories if directory.path in modes):
+        data, others = names("own_names", directory.path), names("other_names", directory.path)
+        if data or others:
+            yield ForeignDirectory(
+                service=directory.service,
+                path=directory.path,
+                key=directory.key,
+                data=data,
+                others=others,
+                is_writable=_is_writable(directory, modes[directory.path]),
+            )
+
+
+def _is_writable(directory: Directory, status: str) -> bool:
+    """`status` is like `drwxr-xr-x root root`."""
+    mode, owner, group = status.split(" ", 2)
+    return directory.owner in ("root", owner) or mode[8] == "w" or (mode[5] == "w" and group == directory.group)
+
+
+def _holders(answer: PrintedValues) -> dict[int, list[PortHolder]]:
+    holders: dict[int, list[PortHolder]] = {}
+    for port, text in answer.pairs("holder"):
+        holders.setdefault(int(port), []).append(PortHolder(*[*text.split(" ", 3), ""][:4]))
+    return holders
+
+
+def _is_ours(holder: PortHolder, service: str, installed: set[str], facts: Facts) -> bool:
+    unit = holder.unit.removesuffix(".service")
+    if unit in facts.mesos.packages:  # started by its installation, and the run disables it
+        return True
+    if holder.program in installed and (facts.init != "systemd" or unit == holder.program):
+        return True  # possibly another one of our services, which will move to its new port
+    in_own_container = holder.place == "container" and holder.program == service and service in facts.running
+    return service in installed and (unit == service or in_own_container)
+
+
+def _listeners(claims: Claims, holders: dict[int, list[PortHolder]]) -> Iterator[ForeignListener]:
+    for port in claims.ports:
+        for holder in holders.get(port.number, [])[:1]:
+            yield ForeignListener(
+                service=port.program,
+                port=port.number,
+                key=".".join(map(str, port.path)),
+                holder=holder.name if holder.unit == "-" else f"{holder.name} of {holder.unit}",
+                is_replaceable=holder.program == port.program and holder.place == "host",
+            )

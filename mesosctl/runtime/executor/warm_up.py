@@ -1,0 +1,94 @@
+"""Runs some executors inside the fork server, so that the executors that it forks have less work to do.
+
+Python optimizes a function's code after a few calls. If that does not happen in the fork server, it happens in each
+child, and each then needs its own copy of every page of memory that is written to.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+from contextlib import suppress
+
+import msgspec
+
+from mesosctl.runtime.executor.agent_link import AgentEndpoint
+from mesosctl.runtime.executor.program import CommandProgram
+from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, TaskID
+from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
+from mesosctl.runtime.protocol.codec import decode, encode
+from mesosctl.runtime.protocol.containers import CommandInfo
+from mesosctl.runtime.protocol.executor import Call, Event
+from mesosctl.runtime.protocol.recordio import frame
+from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
+
+TIMES = 10
+"""Python 3.11 optimizes a function after eight calls."""
+_PATIENCE_SECONDS = 5.0
+_ENVIRONMENT = {
+    "MESOS_AGENT_ENDPOINT": "127.0.0.1:0",
+    "MESOS_FRAMEWORK_ID": "a",
+    "MESOS_EXECUTOR_ID": "a",
+    "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD": "5secs",
+    "MESOS_CHECKPOINT": "1",
+}
+_TASK = TaskInfo(name="a", task_id=TaskID("a"), agent_id=AgentID("a"), command=CommandInfo(value="exit"))
+_SUBSCRIBED = Event.Subscribed(
+    ExecutorInfo(executor_id=ExecutorID("a")), FrameworkInfo(user="a", name="a"), AgentInfo(hostname="a")
+)
+
+
+def warm_up() -> None:
+    """Run the executors. Takes about 50 ms. If it fails, the forked executors do the work themselves."""
+    with suppress(Exception):
+        for _ in range(TIMES):
+            asyncio.run(run_one())
+
+
+async def run_one() -> list[TaskState | None]:
+    """Run one executor, and return the states of its task."""
+    agent = _Agent("", 0)
+    async with asyncio.timeout(_PATIENCE_SECONDS):
+        await CommandProgram(_ENVIRONMENT, agent).run()
+    for task in agent.serving:
+        task.cancel()
+    await asyncio.gather(*agent.serving, return_exceptions=True)
+    return agent.states
+
+
+class _Agent(AgentEndpoint, frozen=True):
+    """Has one task for an executor, and acknowledges its statuses."""
+
+    serving: list[asyncio.Task[None]] = msgspec.field(default_factory=list)
+    states: list[TaskState | None] = msgspec.field(default_factory=list)
+    streams: list[asyncio.StreamWriter] = msgspec.field(default_factory=list)
+
+    async def open(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        ours, theirs = socket.socketpair()
+        self.serving.append(asyncio.create_task(self._serve(*await asyncio.open_connection(sock=ours))))
+        return await asyncio.open_connection(sock=theirs)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with suppress(asyncio.IncompleteReadError):
+            while True:
+                head = await reader.readuntil(b"\r\n\r\n")
+                call = decode(Call, await reader.readexactly(int(head.rpartition(b":")[2])))
+                if call.update:
+                    writer.write(b"HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\n\r\n")
+                    status = call.update.status
+                    self.states.append(status.state)
+                    self._tell(
+                        Event(
+                            type=Event.Type.ACKNOWLEDGED,
+                            acknowledged=Event.Acknowledged(status.task_id, status.uuid or b""),
+                        )
+                    )
+                else:
+                    writer.write(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+                    self.streams.append(writer)
+                    self._tell(Event(type=Event.Type.SUBSCRIBED, subscribed=_SUBSCRIBED))
+                    self._tell(Event(type=Event.Type.LAUNCH, launch=Event.Launch(_TASK)))
+
+    def _tell(self, event: Event) -> None:
+        record = frame(encode(event))
+        self.streams[0].write(b"%x\r\n%b\r\n" % (len(record), record))

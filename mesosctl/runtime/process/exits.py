@@ -1,0 +1,64 @@
+"""Waits for the exit of a process, without reaping it.
+
+A pidfd is the cheapest way, but conda's Python is built without `os.pidfd_open`, kernels before 5.3 lack the call, and
+some seccomp profiles forbid it. In these cases a thread waits for a child, and any other process is polled.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+
+from mesosctl.runtime.process.processes import is_alive, start_time
+
+_POLL_SECONDS = 0.1
+
+
+def exit_of(pid: int) -> asyncio.Future[None]:
+    """Return a future that is done once the process is a zombie or gone. Cancel it to stop watching.
+
+    A child keeps its id until the caller reaps it, so its group and session can still be killed safely.
+    """
+    loop = asyncio.get_running_loop()
+    exited: asyncio.Future[None] = loop.create_future()
+
+    def finish() -> None:
+        if not exited.done():
+            exited.set_result(None)
+
+    def close(_: object) -> None:
+        loop.remove_reader(descriptor)
+        os.close(descriptor)
+
+    def poll(started: int | None) -> None:
+        if not exited.done() and is_alive(pid) and start_time(pid) == started:
+            loop.call_later(_POLL_SECONDS, poll, started)
+        else:
+            finish()
+
+    try:
+        descriptor = os.pidfd_open(pid)
+    except (AttributeError, OSError):
+        try:
+            _wait_in_thread(pid, lambda: loop.call_soon_threadsafe(finish))
+        except (ChildProcessError, RuntimeError):
+            poll(start_time(pid))
+    else:
+        loop.add_reader(descriptor, finish)
+        exited.add_done_callback(close)
+    return exited
+
+
+def _wait_in_thread(pid: int, exited: Callable[[], object]) -> None:
+    """Raises ChildProcessError if the process is not a child, and RuntimeError if no thread can be started."""
+
+    def wait() -> None:
+        with suppress(ChildProcessError, RuntimeError):  # it was reaped or the loop is closed: nobody waits any more
+            os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+            exited()
+
+    os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT | os.WNOHANG)
+    threading.Thread(target=wait, daemon=True).start()

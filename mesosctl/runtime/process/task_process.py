@@ -1,0 +1,257 @@
+"""The process of a task's command. It has its own process group, and runs in the executor's sandbox as the task's user.
+
+It is in the executor's session, or in its own if it has a terminal (`tty_info`). The executor is the subreaper of
+the task, so a process that daemonizes is still its descendant. The task has ended when all of these have.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import os
+import pty
+import signal
+import struct
+import subprocess
+import termios
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+
+from mesosctl.runtime.process.exits import exit_of
+from mesosctl.runtime.process.processes import adopt_orphans, children_of_self, descendants, signal_all
+from mesosctl.runtime.process.user import identity
+from mesosctl.runtime.protocol.containers import CommandInfo, Environment, TTYInfo
+from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.runtime.secret_values import secret_data
+
+_NO_INPUT = ((os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),)
+_IGNORED_BY_PYTHON = (signal.SIGPIPE, signal.SIGXFSZ)
+_KILL_SECONDS = 5.0
+"""How long the end of a task waits for killed processes, which may be stuck in the kernel."""
+
+
+class TaskProcess:
+    def __init__(self, environment: Mapping[str, str], user: str | None, exited: Callable[[int], None]) -> None:
+        """`exited` is called with the status of waitpid(2), once all processes of the task have ended."""
+        self._environment = environment
+        self._user = user
+        self._exited = exited
+        self._pid: int | None = None
+        self._terminal: Terminal | None = None
+        self._checks: set[int] = set()
+        self._adopts = False
+        self._is_stopping = False
+        """Between SIGTERM and SIGKILL: the other processes may outlive the command."""
+        self._status: int | None = None
+        """That of the command, while other processes are left."""
+        self._patience: asyncio.TimerHandle | None = None
+
+    def adopt_orphans(self) -> None:
+        """Count all descendants of this process as the task's, so it must have no other children. Raises OSError."""
+        adopt_orphans()
+        # The loop's `add_signal_handler` would do the same, and copy many pages that are shared with the fork server.
+        signals, writer = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
+        signal.set_wakeup_fd(writer, warn_on_full_buffer=False)
+        signal.signal(signal.SIGCHLD, _wake_up)
+        asyncio.get_running_loop().add_reader(signals, self._child_ended, signals)
+        self._adopts = True
+
+    def _child_ended(self, signals: int) -> None:
+        os.read(signals, _CHUNK_BYTES)
+        self._settle()
+
+    def start(self, task: TaskInfo) -> None:
+        """Raises OSError, ValueError or LookupError."""
+        if task.command is None:
+            raise ValueError("The task has no command")
+        # Commands of checks also see the task's environment.
+        self._environment = with_environment({**self._environment, **role_environment(task)}, task.command.environment)
+        tty = task.container.tty_info if task.container else None
+        if tty:
+            self._terminal = Terminal(tty, self._user)
+        pid = self._pid = self._spawn(task.command, self._terminal)
+        if self._terminal:
+            self._terminal.started()
+        exit_of(pid).add_done_callback(lambda _: self._ended(pid))
+
+    async def run(self, command: CommandInfo) -> int:
+        """Run a command next to the task's until it ends, and return its exit code, or 128 plus the signal that ended
+        it.
+
+        It is killed with its group if this is cancelled. Raises OSError, ValueError or LookupError.
+        """
+        pid = self._spawn(command)
+        self._checks.add(pid)
+        try:
+            await exit_of(pid)
+        finally:
+            signal_all(pid, (), signal.SIGKILL)
+            _, status = os.waitpid(pid, 0)
+            self._checks.discard(pid)
+        code = os.waitstatus_to_exitcode(status)
+        return code if code >= 0 else 128 - code
+
+    def signal(self, number: int) -> None:
+        """Signal all processes of the task."""
+        self._is_stopping = number != signal.SIGKILL
+        signal_all(self._pid, descendants(os.getpid()) if self._adopts else (), number)
+        self._settle()
+
+    def _spawn(self, command: CommandInfo, terminal: Terminal | None = None) -> int:
+        executable, arguments = command_line(command)
+        environment = with_environment(self._environment, command.environment)
+        user = identity(self._user)
+        if terminal:
+            executable, arguments = in_session(executable, arguments)
+        elif not user and "/" in executable:  # Popen would do the same with four times the CPU time
+            return os.posix_spawn(
+                executable, arguments, environment, file_actions=_NO_INPUT, setpgroup=0, setsigdef=_IGNORED_BY_PYTHON
+            )
+        process = subprocess.Popen(
+            arguments,
+            executable=executable,
+            env=environment,
+            stdin=terminal.end if terminal else subprocess.DEVNULL,
+            stdout=terminal.end if terminal else None,
+            stderr=terminal.end if terminal else None,
+            process_group=None if terminal else 0,
+            **user,
+        )
+        process.returncode = 0  # reaped elsewhere, not by Popen
+        return process.pid
+
+    def _ended(self, pid: int) -> None:
+        if not self._is_stopping:
+            signal_all(pid, (), signal.SIGKILL)  # what the command left behind, before its id is free for others
+        self._pid = None
+        _, self._status = os.waitpid(pid, 0)
+        self._settle()
+
+    def _settle(self) -> None:
+        """Reap the orphans that have ended. After the command, kill the others or wait for them."""
+        orphans = self._living_orphans()
+        if self._status is None:
+            return
+        if not orphans:
+            self._finish()
+        elif not self._is_stopping:
+            signal_all(None, descendants(os.getpid()), signal.SIGKILL)
+            self._patience = self._patience or asyncio.get_running_loop().call_later(_KILL_SECONDS, self._finish)
+
+    def _living_orphans(self) -> set[int]:
+        while self._adopts:
+            orphans = children_of_self() - self._checks - {self._pid or 0}
+            # One that has ended since the listing may have left children, so the list is read again.
+            if not [pid for pid in orphans if os.waitpid(pid, os.WNOHANG)[0]]:
+                return orphans
+        return set()
+
+    def _finish(self) -> None:
+        status, self._status = self._status, None
+        if status is not None:
+            if self._terminal:
+                self._terminal.close()
+            self._exited(status)
+
+
+def _wake_up(number: int, frame: object) -> None:
+    """Only a signal with a handler is written to the wakeup descriptor."""
+
+
+_CHUNK_BYTES = 64 * 1024
+_OUTPUT = 1
+
+
+def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
+    """Open a terminal that belongs to the user, in the requested size. Returns our end and that of the processes.
+
+    Raises OSError and LookupError.
+    """
+    owner = identity(user).get("user")
+    ours, theirs = pty.openpty()
+    set_size(ours, tty)
+    if owner is not None:
+        os.fchown(theirs, owner, -1)
+    return ours, theirs
+
+
+def set_size(descriptor: int, tty: TTYInfo) -> None:
+    """Set the size of a terminal, if the message has one. Raises OSError."""
+    if tty.window_size:
+        size = struct.pack("HHHH", tty.window_size.rows, tty.window_size.columns, 0, 0)
+        fcntl.ioctl(descriptor, termios.TIOCSWINSZ, size)
+
+
+def in_session(executable: str, arguments: list[str]) -> tuple[str, list[str]]:
+    """Return a command that runs another one in its own session, with its standard input as controlling terminal."""
+    return "setsid", ["setsid", "--ctty", executable, *arguments[1:]]
+
+
+class Terminal:
+    """Copies the terminal's output to the executor's own output, the sandbox's `stdout`. It has no input."""
+
+    def __init__(self, tty: TTYInfo, user: str | None) -> None:
+        """Raises OSError and LookupError."""
+        self._ours, self.end = open_terminal(tty, user)
+        """`end` is what the task gets; closed by `started`."""
+        os.set_blocking(self._ours, False)
+
+    def started(self) -> None:
+        os.close(self.end)
+        asyncio.get_running_loop().add_reader(self._ours, self._pass_on)
+
+    def close(self) -> None:
+        """Copy the rest of the output: no process that could write to the terminal is running any more."""
+        while self._pass_on():
+            pass
+        asyncio.get_running_loop().remove_reader(self._ours)
+        os.close(self._ours)
+
+    def _pass_on(self) -> bool:
+        """Copy output. Returns whether there was any."""
+        try:
+            data = os.read(self._ours, _CHUNK_BYTES)
+        except BlockingIOError:
+            return False
+        except OSError:  # the other end was closed by all processes
+            asyncio.get_running_loop().remove_reader(self._ours)
+            return False
+        with suppress(OSError):  # a full disk must not stop the task
+            while data:
+                data = data[os.write(_OUTPUT, data) :]
+        return True
+
+
+SHELL = "/bin/sh"
+
+
+def command_line(command: CommandInfo) -> tuple[str, list[str]]:
+    """Return the program and its arguments, the first of which is its own name. Raises ValueError if there is none."""
+    if command.value is None:
+        raise ValueError("The command has no value")
+    if command.shell:
+        return SHELL, ["sh", "-c", command.value]
+    return command.value, list(command.arguments) or [command.value]
+
+
+def role_environment(task: TaskInfo) -> dict[str, str]:
+    """Return the variable with the role that the task's resources are allocated to."""
+    role = next((each.allocation_info.role for each in task.resources if each.allocation_info), None)
+    return {"MESOS_ALLOCATION_ROLE": role} if role else {}
+
+
+def with_environment(base: Mapping[str, str], environment: Environment | None) -> dict[str, str]:
+    """Return `base` with the variables of a message, including secret ones. Raises ValueError."""
+    variables = environment.variables if environment else ()
+    return {**base, **{each.name: variable_value(each) for each in variables if each.value is not None or each.secret}}
+
+
+def variable_value(variable: Environment.Variable) -> str:
+    """Raises ValueError, with a message that does not contain the value."""
+    if variable.value is not None:
+        return variable.value
+    owner = f"Environment variable '{variable.name}'"
+    try:
+        return secret_data(variable.secret, owner).decode()
+    except UnicodeDecodeError:
+        raise ValueError(f"{owner} has a secret that is not UTF-8; use a secret volume") from None

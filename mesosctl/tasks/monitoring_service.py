@@ -1,0 +1,189 @@
+"""Prometheus and Alertmanager on the hosts with the role monitoring, and a node exporter on every host.
+
+The bundled masters, agents and Marathon export their metrics themselves. Apache's masters and agents do not, and
+neither does Debian's ZooKeeper, whose package lacks the Prometheus provider. A small service queries them and writes
+the answers for the node exporter ("Textfile Collector" of its documentation), so no ZooKeeper server has to restart.
+
+The services have their own names, so that an existing Prometheus is not touched.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import replace
+from typing import NamedTuple
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Tarball
+from mesosctl.resources.types import (
+    Account,
+    Command,
+    Directory,
+    File,
+    FileReverted,
+    Resource,
+    Service,
+    ServiceRemoved,
+)
+from mesosctl.tasks import certificate_expiry
+from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.local_http import get
+from mesosctl.tasks.mesos import service as mesos
+from mesosctl.tasks.monitoring import access, alertmanager, configuration
+from mesosctl.tasks.monitoring.access import USER
+from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
+from mesosctl.tasks.monitoring.configuration import ask_prometheus
+from mesosctl.tasks.monitoring.programs import (
+    DATA_ENTRIES,
+    EXPORTER,
+    SERVER,
+    TEXTFILES,
+    installation,
+    is_before,
+    ready_service,
+    unit_file,
+    unit_path,
+)
+from mesosctl.tasks.sections.monitoring import Monitoring
+from mesosctl.tasks.zookeeper import service as zookeeper
+from mesosctl.templates import render
+
+TITLE = "Monitoring"
+
+NODE_EXPORTER, ASKER = "mesos-node-exporter", "mesos-metrics"
+CERTIFICATES = f"{TEXTFILES}/certificates.prom"
+SCRIPT = f"/usr/local/sbin/{ASKER}"
+
+
+class PrometheusUnit(NamedTuple):
+    cluster: str
+    program: str
+    port: int = 0
+    folder: str = ""
+    """Of the metrics that it keeps or reads."""
+    days: int = 0
+    mounts_flag: str = ""
+    web: str = ""
+    """The flag for TLS and logins, with its file."""
+    services: tuple[str, ...] = ()
+    """Those whose state is reported, besides `mesos-*`."""
+
+
+class Questions(NamedTuple):
+    """Commands that print the answers of the host's services."""
+
+    srvr: str
+    mntr: str
+    snapshots: tuple[str, ...]
+    folder: str
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    monitored = bool(cluster.with_role(Role.MONITORING))
+    found: list[Resource] = []
+    for service, is_expected, of_service, files in (
+        (NODE_EXPORTER, monitored, _node_exporter, (CERTIFICATES, *access.FILES)),
+        (ASKER, monitored and _questions(cluster, host) is not None, _asker, (SCRIPT,)),
+        (PROMETHEUS, host.has(Role.MONITORING), _prometheus, configuration.FILES),
+        (alertmanager.SERVICE, alertmanager.runs_on(cluster, host), alertmanager.resources, alertmanager.FILES),
+    ):
+        if is_expected:
+            found += of_service(cluster, host, facts)
+        elif service in facts.enabled:
+            found.append(ServiceRemoved(name=service, manager=facts.init))
+            found += [FileReverted(path=path) for path in (unit_path(service), *files)]
+    return found
+
+
+def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    its = cluster.settings(Monitoring)
+    unit = PrometheusUnit(cluster.name, EXPORTER.program(its.node_exporter), its.node_port, TEXTFILES)
+    unit = unit._replace(services=tuple(each.service for each in COMPONENTS if not each.service.startswith("mesos-")))
+    if not its.node_exporter:
+        unit = unit._replace(mounts_flag=_mounts_flag(facts))
+    if access.password(cluster):
+        unit = unit._replace(web=f"{_web_flag(its.node_exporter, facts)}={access.EXPORTER_WEB}")
+    # Only Prometheus has the password, so an exporter that asks for it is ready.
+    question = get("127.0.0.1", str(its.node_port), "/", tls=bool(unit.web))
+    return [
+        *installation(EXPORTER, its.node_exporter, NODE_EXPORTER, cluster, facts),
+        Account(name=USER, home="/var/lib/prometheus"),
+        Directory(path=TEXTFILES),
+        _certificate_metrics(cluster, host),
+        *access.exporter_files(cluster, host),
+        unit_file(NODE_EXPORTER, unit),
+        ready_service(NODE_EXPORTER, question, 401 if unit.web else 200, facts),
+    ]
+
+
+def _mounts_flag(facts: Facts) -> str:
+    """The flag that overrides Debian's build, which leaves out disks below /mnt and /media. Version 1.2 renamed it."""
+    return "ignored-mount-points" if is_before(facts, debian=12, ubuntu=22) else "mount-points-exclude"
+
+
+def _web_flag(tarball: Tarball | None, facts: Facts) -> str:
+    """Version 1.5 of the node exporter renamed it."""
+    is_old = re.search(r"exporter-1\.[0-4]\.", tarball.location) if tarball else is_before(facts, debian=12, ubuntu=23)
+    return "--web.config" if is_old else "--web.config.file"
+
+
+def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
+    """When the certificates end that the same run installs. A host that misses a renewal keeps the old dates."""
+    authorities = (cluster.mesos.tls and cluster.mesos.tls.ca) or ""
+    expiries = certificate_expiry.expiries([host.certificate + authorities] if host.certificate else [])
+    if not expiries:
+        return FileReverted(path=CERTIFICATES)
+    name = "mesosctl_certificate_expiry_timestamp_seconds"
+    lines = [f"# HELP {name} When the host's certificate, or its authority, expires.", f"# TYPE {name} gauge"]
+    lines += [f'{name}{{kind="{each.kind}"}} {each.until}' for each in expiries]
+    return File(path=CERTIFICATES, content="\n".join(lines) + "\n")
+
+
+def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    questions = _questions(cluster, host)
+    assert questions
+    return [
+        File(path=SCRIPT, content=render(SCRIPT[1:], questions), mode="0755", notify=(ASKER,)),
+        unit_file(ASKER, PrometheusUnit(cluster.name, SCRIPT, folder=TEXTFILES)),
+        Service(name=ASKER, manager=facts.init),
+    ]
+
+
+def _questions(cluster: Cluster, host: Host) -> Questions | None:
+    """The questions to a host's services, or None if all of them have metrics for Prometheus."""
+    srvr = mntr = ""
+    if host.has(Role.ZOOKEEPER):
+        srvr, mntr = (zookeeper.answer(cluster, word) for word in ("srvr", "mntr"))
+    apache = {Role.MASTER: mesos.master_metrics, Role.AGENT: mesos.agent_metrics}
+    snapshots = tuple(
+        ask(cluster, host) for role, ask in apache.items() if host.has(role) and cluster.distribution != "bundled"
+    )
+    return Questions(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
+
+
+def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    its = cluster.settings(Monitoring)
+    program = SERVER.program(its.prometheus)
+    promtool = f"{program.rpartition('/')[0]}/promtool"
+    web = f"--web.config.file={configuration.WEB}" if access.password(cluster) else ""
+    check = f"{promtool} check config {configuration.CONFIGURATION}"
+    return [
+        *installation(SERVER, its.prometheus, PROMETHEUS, cluster, facts),
+        Directory(
+            path=its.data_dir,
+            mode="0750",
+            owner=USER,
+            group=USER,
+            service=PROMETHEUS,
+            key="monitoring.data_dir",
+            entries=DATA_ENTRIES,
+        ),
+        Directory(path=configuration.FOLDER, mode="0750", group=USER),
+        *configuration.files(cluster, host),
+        # Before the restart: until then Prometheus keeps using the files that it has read.
+        Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
+        unit_file(PROMETHEUS, PrometheusUnit(cluster.name, program, its.port, its.data_dir, its.retention, web=web)),
+        # start-cluster starts it after its targets, which would otherwise be missing at first.
+        replace(ready_service(PROMETHEUS, ask_prometheus(cluster, "/-/ready"), 200, facts), start=False),
+    ]

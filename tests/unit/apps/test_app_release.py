@@ -1,0 +1,400 @@
+"""The decisions of `app apply` and `app rollback`: the plan, when a release has failed, and where a rollback goes."""
+
+from __future__ import annotations
+
+import base64
+import re
+from contextlib import nullcontext
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import msgspec
+import pytest
+
+import mesosctl.cli
+from mesosctl.cli.common import about
+from mesosctl.clients import specs
+from mesosctl.clients.answers import EventAnswer, InfoAnswer, Verbatim
+from mesosctl.clients.errors import MarathonError, NotFound
+from mesosctl.clients.marathon import MarathonClient
+from mesosctl.clients.state import states
+from mesosctl.definitions.files import Definition, files_in
+from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
+from mesosctl.inspection.apps.diff import contrast, diff
+from mesosctl.inspection.apps.history import VersionHistory
+from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
+from mesosctl.inspection.apps.logs import TaskLogs
+from mesosctl.inspection.apps.lookup import find
+from mesosctl.inspection.apps.waiting import Snapshot
+from mesosctl.marathon_model import app_json, parse_app
+from mesosctl.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
+from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
+from mesosctl.operations.apps.tracking import WaitOptions
+from mesosctl.text import printable
+from mesosctl.transport.http import HttpServer
+from tests.unit.app_server import serving
+from tests.unit.apps.test_app_wait import (
+    BEGUN,
+    EARLIER,
+    LATER,
+    Clock,
+    answered,
+    app,
+    diagnosis,
+    failed,
+    queued,
+    task,
+    waiting,
+)
+
+Json = dict[str, Any]
+VOLUME = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 16}}]}
+
+
+def shown(id: str = "/web", **fields: Any) -> Json:
+    return app_json(parse_app({"id": id, "cmd": "serve", **fields}))
+
+
+class Stored:
+    """A Marathon of release 0.1 with these apps, or with these versions of one app, the oldest first."""
+
+    url = "http://marathon"
+
+    def __init__(self, *apps: Json, events: dict[int, str] | None = None, info: Json | None = None) -> None:
+        self._apps = apps
+        self._events = events or {}
+        self._info = {"buildref": "mesosctl"} if info is None else info
+        self.verdict = self.routes = self.names = lambda _: None
+        self.deployments = self.pods = list
+
+    def settings(self) -> InfoAnswer:
+        return msgspec.convert(self._info, InfoAnswer)
+
+    def group(self, id: str) -> Json:
+        return {"id": "/", "apps": list(self._apps), "groups": [{"id": "/shop", "apps": []}]}
+
+    def definitions(self) -> list[Json]:
+        return list(self._apps)
+
+    def apps(self) -> list[Any]:
+        return list(map(answered, self._apps))
+
+    def app(self, id: str) -> Any:
+        for stored in self._apps:
+            if stored["id"] == id:
+                return answered(stored)
+        raise NotFound(f"App '{id}' does not exist")
+
+    pod = app
+
+    def request(self, *_: Any, **__: Any) -> Any:
+        raise NotFound("Not found")
+
+    def versions(self, id: str) -> list[str]:
+        return [str(number) for number in reversed(range(len(self._apps)))]
+
+    def app_at(self, id: str, version: str) -> Json:
+        return self._apps[int(version)]
+
+    def history(self, id: str) -> list[Any]:
+        return [Verbatim(EventAnswer(kind=kind, version=str(number)), {}) for number, kind in self._events.items()]
+
+
+def connected(marathon: Any) -> ClusterConnection:
+    connection = ClusterConnection(MarathonSelection(url=marathon.url))
+    connection.marathon = marathon
+    return connection
+
+
+def planned(marathon: Any, *bodies: Json, **options: Any) -> ApplyPlan:
+    """Raises the plan's refusal."""
+    definitions = [Definition(f"{number}.yaml", body) for number, body in enumerate(bodies)]
+    plan = ApplyApps(definitions=definitions, options=WaitOptions(), **options).plan(connected(marathon))
+    if plan.refusal:
+        raise plan.refusal
+    return plan
+
+
+class TestPlan:
+    @pytest.mark.parametrize(
+        ("fields", "kind", "instances"),
+        [({"mem": 64}, "none", 5), ({"mem": 64, "instances": 2}, "scale", 2), ({}, "update", 5)],
+    )
+    def test_omitted_fields_get_defaults_except_instances(self, fields: Json, kind: str, instances: int) -> None:
+        (change,) = planned(Stored(shown(instances=5, mem=64)), {"id": "/web", "cmd": "serve", **fields}).changes
+        assert (change.kind, change.after["instances"]) == (kind, instances)
+
+    @pytest.mark.parametrize(("stated", "instances"), [({}, 1), ({"instances": 3}, 3), ({"instances": 0}, 0)])
+    def test_what_a_rollback_has_suspended_resumes_and_loses_its_mark(self, stated: Json, instances: int) -> None:
+        suspended = specs.suspended_by_rollback(shown())
+        (change,) = planned(Stored(suspended), {"id": "/web", "cmd": "serve", **stated}).released
+        assert (change.after["instances"], specs.labels_of(change.after)) == (instances, {})
+
+    def test_what_a_user_has_suspended_stays_so_with_a_warning(self) -> None:
+        plan = planned(Stored(shown(instances=0)), {"id": "/web", "cmd": "serve"})
+        assert not plan.pending
+        assert ["mesosctl app scale /web 1" in warning for warning in plan.warnings] == [True]
+        assert not planned(Stored(shown(instances=0)), {"id": "/web", "cmd": "serve", "instances": 0}).warnings
+
+    def test_the_mark_of_an_app_that_was_resumed_by_hand_restarts_nothing(self) -> None:
+        resumed = specs.suspended_by_rollback(shown()) | {"instances": 2}
+        assert not planned(Stored(resumed), {"id": "/web", "cmd": "serve"}).pending
+
+    def test_every_invalid_definition_is_named(self) -> None:
+        with pytest.raises(MarathonError, match=r"(?s)0\.yaml: /a: .*cpus.*1\.yaml: /b: .*mem"):
+            planned(Stored(), {"id": "/a", "cmd": "x", "cpus": -1}, {"id": "/b", "cmd": "x", "mem": -1})
+
+    @pytest.mark.parametrize("body", [{"id": "/web", "containers": []}, {"id": "/shop"}, {"id": "/web/below"}])
+    def test_an_id_keeps_its_kind(self, body: Json) -> None:
+        with pytest.raises(RefusedError, match="cannot become"):
+            planned(Stored(shown()), body)
+
+    def test_an_id_is_defined_once(self) -> None:
+        with pytest.raises(UsageError, match=r"twice, in 0\.yaml and 1\.yaml"):
+            planned(Stored(), shown("/g/a"), {"id": "/g", "apps": [{"id": "a"}]})
+
+    def test_pruning_stays_within_its_groups(self) -> None:
+        marathon = Stored(*map(shown, ("/shop/web", "/shop/deep/old", "/shopping")))
+        assert planned(marathon, shown("/shop/web")).of_kind("destroy") == []
+        pruned = planned(marathon, shown("/shop/web"), prunes=True, pruned_groups=["/shop"]).of_kind("destroy")
+        assert [change.id for change in pruned] == ["/shop/deep/old"]
+
+    @pytest.mark.parametrize(("body", "groups"), [(shown(), []), ({"id": "/", "apps": []}, []), (shown(), ["shop"])])
+    def test_pruning_needs_a_scope_that_the_files_concern(self, body: Json, groups: list[str]) -> None:
+        with pytest.raises(UsageError):
+            planned(Stored(), body, prunes=True, pruned_groups=groups)
+
+    def test_a_folder_means_its_definitions_except_hidden_ones(self, tmp_path: Path) -> None:
+        for name in ("b.yaml", "a/c.json", "README.md", ".github/ci.yml"):
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).touch()
+        assert list(files_in([str(tmp_path), "-"])) == [f"{tmp_path}/a/c.json", f"{tmp_path}/b.yaml", "-"]
+
+
+def seconds_until_failure(*scenes: Json, queue: tuple[Json, ...] = (), check: Json | None = None) -> float | None:
+    """Shows a judge a scene each second, the last one for five minutes."""
+    clock = Clock()
+    judge, start = Judgement({"/web": {"healthChecks": [check or {}]}}, 15, clock=clock), clock.now
+    for scene in (*scenes, *[scenes[-1]] * 300):
+        try:
+            judge.check(Snapshot(states([answered(scene)], queued(queue)), begun=BEGUN))
+        except ReleaseFailed:
+            return clock.now - start
+        clock.sleep(1)
+    return None
+
+
+class TestJudgement:
+    @pytest.mark.parametrize(
+        ("failing", "seconds"),
+        [
+            ({"crashes": 3, "instances": 1, "inARow": 3, "at": LATER}, 0),
+            ({"crashes": 5, "instances": 5, "inARow": 1, "at": LATER}, None),
+            ({"crashes": 9, "instances": 1, "inARow": 9, "at": EARLIER}, None),
+            ({"crashes": 6, "instances": 2, "at": LATER}, 0),
+        ],
+    )
+    def test_three_crashes_of_a_new_instance_are_a_loop(self, failing: Json, seconds: float | None) -> None:
+        assert seconds_until_failure(app(diagnosis=diagnosis("failing", failing=failing))) == seconds
+
+    def test_crashes_are_counted_for_a_marathon_without_diagnoses(self) -> None:
+        scenes = [app(lastTaskFailure=failed(LATER) | {"taskId": name}) for name in "aabbc"]
+        assert (seconds_until_failure(*scenes[:-1]), seconds_until_failure(*scenes)) == (None, 4)
+
+    def test_an_instance_may_wait_while_another_one_makes_room(self) -> None:
+        queue = (waiting(("InsufficientMemory", 1, 1)),)
+        assert seconds_until_failure(app(), queue=queue) == 15
+        assert seconds_until_failure(*[app(task("TASK_KILLING"))] * 100, app(), queue=queue) == 115
+
+    @pytest.mark.parametrize(
+        ("check", "seconds"),
+        [({}, 75), ({"intervalSeconds": 5}, 20), ({"intervalSeconds": 5, "gracePeriodSeconds": 200}, 220)],
+    )
+    def test_a_health_check_gets_the_time_that_its_file_asks_for(self, check: Json, seconds: float) -> None:
+        assert seconds_until_failure(app(task(), healthChecks=[{}]), check=check) == seconds
+        assert seconds_until_failure(app(task(alive=True), healthChecks=[{}]), check=check) is None
+
+    @pytest.mark.parametrize(
+        ("state", "reason", "is_known", "fails"),
+        [
+            ("not-served", "refused", False, True),
+            ("not-served", "port-not-allowed", True, False),
+            ("not-served", "tasks-unreachable", True, True),
+            ("unknown", "no-report", False, False),
+        ],
+    )
+    def test_an_unserved_url_fails_a_release_unless_its_label_was_accepted(
+        self, state: str, reason: str, is_known: bool, fails: bool
+    ) -> None:
+        url = {"url": "https://web/", "portIndex": 0, "state": state, "reason": reason}
+        symptom = {"kind": "not-served", "reason": "https://web/", "seconds": 60}
+        scene = app(task(), diagnosis=diagnosis(urls=[url], symptoms=[symptom]))
+        judgement = Judgement({}, 15, known_unserved=["/web"] if is_known else [])
+        with pytest.raises(ReleaseFailed, match="/web is not served") if fails else nullcontext():
+            judgement.check(Snapshot(states([answered(scene)])))
+
+
+GPUS = {"buildref": "mesosctl", "marathon_config": {"features": ["gpu_resources"]}}
+APACHE = {"version": "1.11.24"}
+
+
+class TestOlderMarathons:
+    """They give no verdict, so the checks are made here."""
+
+    @pytest.mark.parametrize(
+        ("fields", "said"),
+        [
+            ({"cpus": "much"}, 'the definition is not valid:\n  /cpus: is "much", but must be a number'),
+            ({"instances": 1.5}, "/instances: is 1.5, but must be a whole number"),
+            ({"env": {"A": "b", "PORT": [80]}}, "/env(PORT): is a list, but must be text"),
+            ({"healthChecks": [{"protocol": "HTTP."}]}, '(0)/protocol: is "HTTP.", but must be one of COMMAND, HTTP, '),
+            ({"resourceLimits": {"mem": "1G"}}, '/resourceLimits/mem: is "1G", but must be a number'),
+            ({"fetch": [{}]}, "/fetch(0)/uri: is missing"),
+            ({"secrets": {"a": {"source": "b"}}}, "/secrets: secrets are turned off"),
+            ({"resourceLimits": {"mem": 999}}, "run mesosctl upgrade first"),
+            ({"instances": -1}, "the definition is not valid:\n  /instances: must be at least 0"),
+            ({"args": ["x"]}, "one of 'cmd' or 'args'"),
+            ({"gpus": 1}, "gpu_resources"),
+        ],
+    )
+    def test_what_ours_would_refuse_is_refused(self, fields: Json, said: str) -> None:
+        with pytest.raises(MarathonError) as raised:
+            planned(Stored(shown()), {"id": "/web", "cmd": "serve", **fields})
+        assert said in str(raised.value)
+
+    @pytest.mark.parametrize(("info", "fields"), [(GPUS, {"gpus": 1}), (APACHE, {"env": {"A": {"secret": "b"}}})])
+    def test_their_own_rules_count(self, info: Json, fields: Json) -> None:
+        assert planned(Stored(shown(), info=info), {"id": "/web", "cmd": "serve", **fields}).pending
+
+    @pytest.mark.parametrize("info", [GPUS, APACHE])
+    def test_a_misspelt_field_is_refused_unless_accepted(self, info: Json) -> None:
+        group = {"id": "/g", "groups": [{"id": "b", "apps": [{"id": "a", "cmd": "x", "instancs": 2}]}]}
+        with pytest.raises(RefusedError, match=r"(?s)0\.yaml: /g/b/a: .*instances.*--accept unknown-field") as raised:
+            planned(Stored(info=info), group)
+        assert raised.value.exit_code == ExitCode.USAGE
+        assert planned(Stored(info=info), group, accepted=["unknown-field"]).pending
+
+
+@pytest.mark.parametrize(
+    ("name", "fix"),
+    [
+        ("web", "did you mean /git/web?"),
+        ("jupiter", "did you mean /lab/jupyter?"),
+        ("git", "/git is a group, which contains /git/web, /git/db"),
+        ("other", "see: mesosctl app list -m http://marathon"),
+    ],
+)
+def test_an_unknown_id_gets_a_suggestion(name: str, fix: str) -> None:
+    with pytest.raises(NotFound) as raised:
+        find(connected(Stored(*map(shown, ("/git/web", "/git/db", "/lab/jupyter")))), name)
+    assert raised.value.fix == fix
+
+
+def history(*apps: Json, crashed: tuple[int, ...] = (), cancelled: tuple[int, ...] = ()) -> VersionHistory:
+    events = dict.fromkeys(crashed, "crashed") | dict.fromkeys(cancelled, "cancelled")
+    return VersionHistory(Stored(*apps, events=events), answered(apps[-1]))  # type: ignore[arg-type]
+
+
+class TestRollback:
+    A, B, C = (shown(cmd=name) for name in "ABC")
+
+    def test_scalings_do_not_count_and_instances_stay(self) -> None:
+        past = history(self.A, self.B, self.B | {"instances": 4}, self.B | {"instances": 7})
+        assert past.previous() == "0"
+        assert (past.restored("0")["cmd"], past.restored("0")["instances"]) == ("A", 7)
+
+    def test_a_release_that_failed_and_was_undone_is_skipped(self) -> None:
+        assert history(self.A, self.B, self.C, self.B).previous() == "2"
+        assert history(self.A, self.B, self.C, self.B, crashed=(2,)).previous() == "0"
+        with pytest.raises(MesosctlError, match="no previous version"):
+            history(self.B, self.C, self.B, crashed=(1,)).previous()
+
+    def test_a_release_that_never_finished_is_skipped(self) -> None:
+        assert history(self.A, self.B, self.C, cancelled=(1,)).previous() == "0"
+        with pytest.raises(MesosctlError, match="no previous version"):
+            history(specs.suspended_by_rollback(self.A), self.A, self.B, cancelled=(1,)).previous()
+
+    def test_a_first_release_is_skipped_only_if_a_rollback_has_suspended_it(self) -> None:
+        suspended = specs.suspended_by_rollback(self.A)
+        assert history(suspended, self.A, self.B).previous() == "1"
+        with pytest.raises(MesosctlError, match="no previous version"):
+            history(suspended, self.A, suspended, self.B).previous()
+
+    def test_a_volume_is_never_released(self) -> None:
+        with pytest.raises(RefusedError, match="release"):
+            history(self.A, shown(container=VOLUME)).restored("0")
+
+
+def test_a_log_that_marathon_may_not_read_comes_from_the_agent() -> None:
+    source = {"taskId": "t", "instance": "t", "host": "a1", "agentId": "S1", "stagedAt": BEGUN, "ended": False}
+    answers = {
+        "/v2/logs/sources": {"sources": [source]},
+        "/v2/apps/web": {"app": app()},
+        "/state": {"frameworks": [{"executors": [{"id": "t", "directory": "/sandbox"}]}]},
+        "/api/v1": {"read_file": {"size": 3, "data": base64.b64encode(b"hi\n").decode()}},
+    }
+
+    def route(method: str, path: str, body: object) -> tuple[int, object]:
+        answer = answers.get(path.partition("?")[0])
+        return (200, answer) if answer else (403, {"message": "The master does not know this login"})
+
+    with serving(route) as asked:
+        agents: Any = SimpleNamespace(of=lambda instance: HttpServer(asked.url))
+        logs = TaskLogs(MarathonClient([HttpServer(asked.url)]), lambda: agents)
+        (listed,) = logs.sources("/web")
+        assert logs.reader("/web", listed.task, "stdout").last(5) == ["hi"]
+        del answers["/state"]
+        with pytest.raises(MarathonError, match="does not know this login"):
+            logs.reader("/web", listed.task, "stdout").last(5)
+
+
+def test_diffs_say_that_a_secret_changes_and_do_not_show_it() -> None:
+    def with_secrets(value: str) -> Json:
+        return shown(env={"DB_PASSWORD": value, "URL": f"db://me:{value}@h", "MONKEY": value[:3]})
+
+    lines = diff(with_secrets("old-canary"), with_secrets("new-canary"), whole=True)
+    assert "canary" not in "".join(lines)
+    assert {"+  DB_PASSWORD: '******** (changed)'", "+  MONKEY: new"} <= set(lines)
+
+
+@pytest.mark.parametrize(
+    ("selector", "matches"),
+    [("a", True), ("c", False), ("a==1,b!=1", True), ("a in (2, 3)", False), ("a notin (2), b", True), ("c!=1", False)],
+)
+def test_pods_are_selected_by_labels_as_apps_are(selector: str, matches: bool) -> None:
+    assert specs.has_labels({"a": "1", "b": "2"}, selector) is matches
+
+
+def test_long_values_are_shortened_around_their_difference() -> None:
+    image = "registry.example.com/" + "team/" * 20 + "shop:"
+    assert [text[-8:] for text in contrast(f"{image}41", f"{image}42")] == ['shop:41"', 'shop:42"']
+
+
+def test_control_characters_are_shown_and_colours_dropped() -> None:
+    assert printable("\x1b]0;T\x07\x1b[31mö\tb\x1b[0m\rc\x9b\r\n") == "\\x1b]0;T\\x07ö\tb\\x0dc\\x9b\n"
+
+
+def test_app_commands_print_only_through_the_filter() -> None:
+    """The exceptions are the lines of `app logs`, and the coloured list of volumes, which is filtered earlier."""
+    cli = Path(mesosctl.cli.__file__).parent
+    files = [*cli.glob("app/*.py"), *cli.glob("output/app*.py"), cli / "output/verdict.py", cli / "connection.py"]
+    unfiltered = [
+        (file.name, call) for file in files for call in re.findall(r"(?:echo|\bprint)\(\w*", file.read_text())
+    ]
+    assert sorted(unfiltered) == [("apps.py", "echo(line"), ("logs.py", "echo(f")]
+
+
+def test_a_question_names_its_cluster_once() -> None:
+    assert about("prod", "Destroy /prod/web?") == "Cluster prod: Destroy /prod/web?"
+    assert about("prod", "Upgrade prod?") == "Upgrade prod?"
+
+
+def test_an_app_that_is_not_sent_is_promised_no_restart() -> None:
+    marathon = Stored(shown(portDefinitions=[{"port": 80}]))
+    moved = Consequences("/web", "app", "replace", restarts=1, ports=GainedAndLost(gained=("10000",)))
+    marathon.verdict = lambda _: Verdict(consequences=(moved,))
+    plan = planned(marathon, {"id": "/web", "cmd": "serve", "portDefinitions": [{"port": 0}]})
+    assert not plan.pending
+    assert plan.verdict.consequences == (Consequences("/web", "app", "none"),)

@@ -1,0 +1,270 @@
+"""What a run looks like: the summary on one screen, the JSON document, plain lines, the live table, the changes."""
+
+from __future__ import annotations
+
+import io
+import itertools
+import json
+import queue
+
+import click
+import pytest
+from rich.console import Console
+
+from mesosctl.cli.common import RunOptions
+from mesosctl.cli.output import changes, display, summary
+from mesosctl.cli.output.display import RunLines, watch
+from mesosctl.cli.output.live import Board, LiveView
+from mesosctl.cli.session import exit_code
+from mesosctl.errors import ExitCode
+from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
+from mesosctl.tasks import STAGES
+from mesosctl.text import host_list
+
+FULL = HostFailure(cause="no-space", message="cannot write /etc/hosts: 100% of the disk used", fix="free some space")
+
+
+def report(*hosts: HostReport) -> Report:
+    return Report(
+        run_id="r1", cluster="demo", action="bootstrap", hosts={host.host: host for host in hosts}, seconds=61
+    )
+
+
+def host(
+    name: str, *statuses: Status, failure: HostFailure | None = None, notes: tuple[str, ...] = (), diff: str = ""
+) -> HostReport:
+    results = [Result(resource=f"file /etc/{n}", status=status, diff=diff) for n, status in enumerate(statuses)]
+    stages = [StageResult(stage="prepare", results=results)]
+    return HostReport(host=name, stages=stages, failure=failure, notes=list(notes))
+
+
+def text(of: Report, width: int = 100, height: int = 30) -> list[str]:
+    return [click.unstyle(line) for line in summary.lines(of, width, height)]
+
+
+class TestSummary:
+    def test_hosts_with_the_same_result_share_a_line(self) -> None:
+        both = (Status.OK, Status.CHANGED)
+        lines = text(report(host("h1", *both), host("h2", *both), host("h3", *both), host("h7", Status.OK)))
+        assert lines[1] == "bootstrap demo: 3 changes on 4 hosts in 1 min 01 s"
+        assert lines[3:] == [
+            "       ok  changed  hosts",
+            "        1        1  h1-h3",
+            "        1        -  h7",
+        ]
+
+    def test_a_failure_has_cause_message_and_what_to_do(self) -> None:
+        lines = text(report(host("h1", Status.OK), host("h2", failure=FULL), host("h3", failure=FULL)))
+        assert lines[1].startswith("bootstrap demo: 2 of 3 hosts failed in ")
+        assert lines[-2:] == [
+            "h2-h3: no-space: cannot write /etc/hosts: 100% of the disk used",
+            "  → free some space",
+        ]
+
+    def test_notes_for_the_operator_are_shown(self) -> None:
+        lines = text(report(host("h1", notes=("reboot required",)), host("h2", notes=("reboot required",))))
+        assert lines[-2:] == ["Notes:", "  reboot required: h1-h2"]
+
+    def test_after_ctrl_c_it_says_where_the_hosts_stopped(self) -> None:
+        stopped = HostFailure(cause="interrupted", message="interrupted while it was running")
+        found = report(
+            host("h1", Status.CHANGED, Status.SKIPPED, Status.SKIPPED, failure=stopped), host("h2", Status.CHANGED)
+        )
+        found.interrupted = True
+        lines = text(found)
+        assert lines[1] == "bootstrap demo: interrupted, 2 changes on 2 hosts in 1 min 01 s"
+        assert lines[-3:] == [
+            "Stopped at:",
+            "  h1: file /etc/1",
+            "Completed steps stay in place. Run the command again to continue.",
+        ]
+
+    def test_a_thousand_different_failures_fit_a_screen(self) -> None:
+        hosts = [
+            host(f"h{n}", failure=HostFailure(cause="unreachable", message=f"10.0.0.{n}: no route", fix="is it up?"))
+            for n in range(1000)
+        ]
+        lines = text(report(*hosts, host("x", failure=FULL)), width=80, height=24)
+        assert len(lines) < 24
+        assert all(len(line) <= 80 for line in lines)
+        assert any("h0-h999: unreachable: e.g. 10.0.0.0: no route" in line for line in lines)
+        assert any(line.startswith("x: no-space") for line in lines)
+
+    def test_truncated_lines_are_counted(self) -> None:
+        hosts = [host(f"h{n}", failure=HostFailure(cause=f"cause-{n}", message="so", fix="do")) for n in range(40)]
+        lines = text(report(*hosts), height=24)
+        assert len(lines) == 23
+        assert "more lines" in lines[-1]
+
+
+@pytest.mark.parametrize(
+    ("names", "shown"),
+    [
+        (["h1", "h2", "h3", "h5"], "h1-h3, h5"),
+        (["n08", "n09", "n10"], "n08-n10"),
+        (["n9", "n10"], "n9-n10"),
+        (["n09", "n010"], "n09, n010"),
+        (["a", "b"], "a, b"),
+        (["a1.example", "a2.example", "b3.example"], "a1.example-a2.example, b3.example"),
+        (["10.0.0.1", "10.0.0.2"], "10.0.0.1-10.0.0.2"),
+    ],
+)
+def test_names_of_hosts_are_joined(names: list[str], shown: str) -> None:
+    assert host_list(names, 80) == shown
+
+
+def test_many_names_are_counted() -> None:
+    names = [f"{letter}1" for letter in "abcdefghijklmnopqrstuvwxyz"]
+    shown = host_list(names, 40)
+    assert len(shown) <= 40
+    assert shown.endswith("… (26 hosts)")
+
+
+class TestDocument:
+    def test_it_is_the_only_thing_printed(self, capsys: pytest.CaptureFixture[str]) -> None:
+        summary.show(report(host("h1", Status.CHANGED, diff="+a"), host("h2", failure=FULL)), RunOptions(output="json"))
+        printed = capsys.readouterr()
+        document = json.loads(printed.out)
+        assert printed.err == ""
+        assert document["hosts"]["h1"]["stages"][0]["results"][0]["diff"] == "+a"
+        assert document["hosts"]["h2"]["failure"]["cause"] == "no-space"
+        assert document["counts"]["changed"] == 1
+
+    def test_progress_stays_off_standard_output(self) -> None:
+        with watch("x", ["h1"], [], RunOptions(output="json"), quiet=False) as listener:
+            assert isinstance(listener, Silent)
+
+
+@pytest.mark.parametrize(
+    ("given", "code"),
+    [
+        (report(host("h1", Status.OK)), ExitCode.OK),
+        (report(host("h1", Status.CHANGED)), ExitCode.OK),
+        (report(host("h1", Status.PENDING)), ExitCode.CHANGES_PENDING),
+        (report(host("h1", Status.PENDING), host("h2", failure=FULL)), ExitCode.FAILED),
+        (Report(run_id="r", cluster="c", action="a", interrupted=True), ExitCode.INTERRUPTED),
+    ],
+)
+def test_exit_codes(given: Report, code: ExitCode) -> None:
+    assert exit_code(given) is code
+
+
+class TestLines:
+    def play(self, lines: RunLines) -> None:
+        lines.stage_started("prepare", ["h1", "h2"])
+        lines.host_started("h1", "prepare")
+        lines.result("h1", "prepare", Result(resource="file /a", status=Status.OK))
+        lines.resource_started("h1", "prepare", "file /b")
+        lines.result("h1", "prepare", Result(resource="file /b", status=Status.CHANGED, message="create"))
+        lines.host_finished("h1", "prepare", None)
+        lines.host_started("h2", "prepare")
+        lines.host_finished("h2", "prepare", FULL)
+
+    def test_each_change_and_failure_gets_one_line(self, capsys: pytest.CaptureFixture[str]) -> None:
+        self.play(RunLines(verbose=False))
+        assert capsys.readouterr().out.splitlines() == [
+            "h1: changed file /b: create",
+            "h2: failed in the stage prepare: cannot write /etc/hosts: 100% of the disk used [no-space]",
+        ]
+
+    def test_verbose_adds_stages_and_what_is_up_to_date(self, capsys: pytest.CaptureFixture[str]) -> None:
+        self.play(RunLines(verbose=True))
+        assert capsys.readouterr().out.splitlines()[:4] == [
+            "== prepare: 2 hosts",
+            "h1: ok file /a",
+            "h1: file /b …",
+            "h1: changed file /b: create",
+        ]
+
+    def test_a_slow_step_is_named_while_it_runs(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        printed = queue.Queue()
+        monkeypatch.setattr(display, "SLOW_STEP", 0)
+        monkeypatch.setattr(display, "echo", printed.put)
+        RunLines(verbose=False).resource_started("h1", "packages", "packages docker.io")
+        assert printed.get(timeout=60) == "h1: packages docker.io …"
+
+    def test_a_reader_that_goes_away_ends_no_run(self, monkeypatch: pytest.MonkeyPatch) -> None:
+        def gone(*_: object, **__: object) -> None:
+            raise BrokenPipeError
+
+        monkeypatch.setattr(click, "echo", gone)
+        self.play(RunLines(verbose=True))
+
+
+def drawn(board: Board, width: int, height: int) -> list[str]:
+    console = Console(file=io.StringIO(), force_terminal=True, width=width, height=height, color_system=None)
+    console.print(LiveView(board, console).draw())
+    return console.file.getvalue().splitlines()  # type: ignore[attr-defined]
+
+
+class TestLive:
+    def test_a_row_for_each_host(self) -> None:
+        board = Board("bootstrap demo", ["h1", "h2"], ["prepare", "packages"])
+        board.stage_started("facts", ["h1", "h2"])
+        for name in ("h1", "h2"):
+            board.host_started(name, "facts")
+        board.host_finished("h1", "facts", None)
+        board.host_finished("h2", "facts", FULL)
+        board.stage_started("prepare", ["h1"])
+        board.host_started("h1", "prepare")
+        board.result("h1", "prepare", Result(resource="file /a", status=Status.CHANGED))
+        board.host_finished("h1", "prepare", None)
+        board.host_started("h1", "packages")
+        board.resource_started("h1", "packages", "packages socat")
+        lines = drawn(board, 100, 30)
+        assert lines[0].split() == ["bootstrap", "demo", "0:00", "2", "hosts", "1", "failed"]
+        assert lines[2].split() == ["host", "facts", "prepare", "packages"]
+        assert lines[3].split()[:4] == ["h1", "✔", "✔", "1"]
+        assert lines[3].rstrip().endswith("0:00  packages socat")
+        assert "no-space: cannot write" in lines[4]
+
+    @pytest.mark.parametrize(("hosts", "height"), list(itertools.product((1, 20, 45, 1000), (24, 50))))
+    def test_it_fits_the_terminal(self, hosts: int, height: int) -> None:
+        names = [f"host{number}" for number in range(hosts)]
+        board = Board("bootstrap demo", names, ["access", "prepare", "packages", "configure", "zookeeper"])
+        board.stage_started("facts", names)
+        for name in names:
+            board.host_started(name, "facts")
+        lines = drawn(board, 80, height)
+        assert len(lines) < height
+        assert all(len(line) <= 80 for line in lines)
+
+    @pytest.mark.parametrize("current", range(1, 12))
+    def test_80_columns_show_the_current_stage_and_step(self, current: int) -> None:
+        stages = [stage.name for stage in STAGES]
+        stages[3:3] = ["zookeeper TLS accepted", "zookeeper TLS used", "zookeeper TLS required"]
+        board = Board("secure demo", ["master-1"], stages)
+        for stage in stages[: current + 1]:
+            board.host_started("master-1", stage)
+        board.resource_started("master-1", stages[current], "service zookeeper")
+        lines = drawn(board, 80, 24)
+        assert stages[current] in lines[2]
+        assert lines[3].startswith("master-1")
+        assert "service zookeeper" in lines[3]
+
+
+class TestChanges:
+    def test_stages_are_in_the_order_of_the_run_whichever_host_has_them(self) -> None:
+        first, second = host("h1", Status.PENDING), host("h2", Status.PENDING)
+        first.stages[0].stage, second.stages[0].stage = "marathons", "agents"
+        shown = changes.lines(report(first, second), {"agents": "A", "marathons": "M"}, 80, diffs=False)
+        assert [click.unstyle(line) for line in shown if "(" in line] == ["A (agents)", "M (marathons)"]
+
+    def test_the_same_change_is_shown_once(self) -> None:
+        diff = "--- /etc/0\n+++ /etc/0\n@@ -0,0 +1 @@\n+line"
+        found = report(
+            host("h1", Status.PENDING, diff=diff), host("h2", Status.PENDING, diff=diff), host("h3", Status.PENDING)
+        )
+        shown = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, 80, diffs=True)]
+        assert shown == [
+            "",
+            "Names (prepare)",
+            "  file /etc/0  h1-h2",
+            *(f"      {line}" for line in diff.splitlines()),
+            "  file /etc/0  h3",
+        ]
+        brief = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, 80, diffs=False)]
+        assert brief[2:] == ["  file /etc/0  h1-h3"]
+
+    def test_resources_that_are_up_to_date_are_not_changes(self) -> None:
+        assert list(changes.lines(report(host("h1", Status.OK, Status.FAILED)), {}, 80, diffs=True)) == []

@@ -1,0 +1,277 @@
+"""What commands that change something report: one document, a record in the audit log, and the next step."""
+
+import json
+import socket
+from contextlib import nullcontext
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+import yaml
+
+from mesosctl import lab
+from mesosctl.cli import main
+from mesosctl.cli.setup import check
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import assumed
+from mesosctl.inspection import status
+from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.operations import replace, secure, workflow
+from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.apps.drain_plan import Move, Moves
+from mesosctl.operations.backup import trees, znodes
+from mesosctl.operations.backup.contents import Data
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.report import HostFailure, HostReport, Result, StageResult, Status
+from mesosctl.security import vault
+from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
+from tests.unit.app_server import serving
+from tests.unit.cli.test_cli import INVENTORY
+from tests.unit.fake_hosts import FakeHosts
+from tests.unit.operations.test_drain import AGENT
+
+SECRET = "not-for-output"
+PHRASE = "--passphrase env:PHRASE"
+
+
+@pytest.fixture
+def cli(tmp_path, monkeypatch, capsys):
+    """Runs a command line and checks its exit code. Returns what it printed."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+    monkeypatch.setenv("PHRASE", SECRET)
+    Path("inventory.yaml").write_text(INVENTORY)
+
+    def run(line, code=0):
+        with pytest.raises(SystemExit) as ended:
+            main(line.split())
+        printed = capsys.readouterr()
+        assert ended.value.code == code, printed.err
+        return printed
+
+    return run
+
+
+@pytest.fixture
+def document(cli):
+    def run(line, code=0):
+        text = cli(f"{line} -o json", code).out
+        assert SECRET not in text
+        return json.loads(text)
+
+    return run
+
+
+@pytest.fixture
+def writes(monkeypatch):
+    """Stands in for the hosts: each run has one change on m1. Lists whether each run was allowed to write."""
+    found = []
+
+    def execute(run, steps, mode, **_):
+        found.append(mode.write)
+        if mode.write:
+            vault.keep(run.cluster)
+        result = Result(resource=f"archive {HOME}", status=Status.CHANGED if mode.write else Status.PENDING)
+        run.report.run_id, run.report.hosts = (
+            "1",
+            {"m1": HostReport(host="m1", stages=[StageResult(stage="zookeeper", results=[result])])},
+        )
+
+    FakeHosts(monkeypatch)
+    monkeypatch.setattr("mesosctl.engine.run.time", Mock(monotonic=lambda: 0.0))
+    monkeypatch.setattr(socket.socket, "connect", Mock(side_effect=AssertionError("no host may be contacted")))
+    monkeypatch.setattr(workflow, "execute", execute)
+    monkeypatch.setattr(secure, "_give_data", Mock())
+    return found
+
+
+@pytest.fixture
+def master(monkeypatch, writes):
+    found = Mock()
+    found.agent.return_value = found.find.return_value = Agent("S1", "a1", "", True, "DRAINED")
+    monkeypatch.setattr(ClusterApis, "master", lambda site: found)
+    monkeypatch.setattr(Drain, "_read", lambda _: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(AGENT, (Move("/db", ("t",), 1, 1, "why"),), ("spark",)))
+    return found
+
+
+@pytest.mark.parametrize("line", ["drain a1", "remove a1", "replace a1 a2=192.0.2.9"])
+def test_the_plan_lists_the_apps(line, cli, document, master, writes, monkeypatch):
+    monkeypatch.setattr(replace, "scan", lambda *_: [])
+    found = document(f"{line} -n", 2)
+    assert (found["result"], found["host"], found["frameworks"]) == ("pending", "a1", ["spark"])
+    assert found["apps"] == [
+        {"id": "/db", "instances": 1, "tasks": ["t"], "killed": True, "reason": "why", "replaced": 0, "waits": ""}
+    ]
+    printed = cli(f"{line} -n -o yaml", 2)
+    assert yaml.safe_load(printed.out) == found
+    assert cli(f"{line} -n", 2).out in printed.err
+    assert not any(writes)
+    assert document("audit") == []
+
+
+def test_the_result_has_no_plans(document, master):
+    found = document("remove a1 --force -y")
+    assert (found["result"], found["zookeeper_members"]) == ("ok", ["m1", "m2", "m3"])
+    assert [run["counts"]["changed"] for run in found["runs"]] == [1]
+
+
+@pytest.mark.parametrize("line", ["remove a1", "replace a1 a2=192.0.2.9"])
+def test_a_host_that_has_left_is_unknown(line, cli, master, monkeypatch):
+    monkeypatch.setattr(replace, "scan", lambda *_: [])
+    assert cli(f"{line} -y").out.endswith("Next: mesosctl status\n")
+    cli(f"{line} -y", 64)
+
+
+def test_the_unfinished_drain_of_a_lost_host_is_given_up(cli, master, monkeypatch):
+    monkeypatch.setattr(Drain, "is_unfinished", True)
+    monkeypatch.setattr(Drain, "undo", undo := Mock())
+    cli("remove a1 --force -y")
+    undo.assert_called_once_with()
+
+
+def test_a_host_of_the_cluster_replaces_no_other(cli, master):
+    address = yaml.safe_load(INVENTORY)["hosts"]["m1"]["address"]
+    assert "m1 or its address is already in the inventory" in cli(f"replace a1 m1={address} -y", 64).err
+
+
+@pytest.mark.parametrize("action", ["drain", "undrain"])
+@pytest.mark.parametrize(
+    ("error", "code", "result"),
+    [(None, 0, "ok"), (MesosctlError("no leader"), 1, "failed"), (KeyboardInterrupt(), 130, "interrupted")],
+)
+def test_drains_are_audited(action, error, code, result, document, master):
+    master.drain.side_effect = master.reactivate.side_effect = error
+    found = document("drain a1 -y" if action == "drain" else "undrain a1", code)
+    assert found["result"] == result
+    assert found["error"] == ({"message": "no leader", "where": "", "fix": ""} if code == 1 else None)
+    [record] = document("audit")
+    assert (record["action"], record["result"], record["hosts"]) == (action, result, ["a1"])
+    assert bool(record["changes"]) == (action == "drain" or not error)
+
+
+@pytest.mark.parametrize("line", ["app list", "drain a1 -n"])
+def test_a_control_machine_without_the_passwords_is_told_where_they_are(line, cli, writes):
+    Path("inventory.yaml").write_text(INVENTORY + "secure: true\n")
+    assert "state import FILE" in cli(line, 1).err
+
+
+def test_export_and_import(document):
+    assert document("state export file -n", 2)["bytes"] is None
+    assert document(f"state export file {PHRASE}")["bytes"] == Path("file").stat().st_size
+    line = f"state import file -i new.yaml -y {PHRASE}"
+    assert document(line)["changes"] == [{"path": "new.yaml", "change": "inventory: new"}]
+    assert document(line)["changes"] == []
+    assert document(f"restore file {PHRASE}", 4)["result"] == "refused"
+
+
+def test_backup_and_restore(document, writes, monkeypatch):
+    monkeypatch.setattr(znodes, "connected", lambda cluster: nullcontext())
+    monkeypatch.setattr(trees, "read", lambda *_: Data({}, {}, {}))
+    monkeypatch.setattr(ClusterApis, "agent_reports", lambda *_: [])
+    saved = document(f"backup file {PHRASE}")
+    assert saved["contents"]["apps"] == []
+    found = document(f"restore file -n {PHRASE}", 2)
+    assert (found["contents"], found["lost"]) == (saved["contents"], {"apps": [], "settings": []})
+    FakeHosts(monkeypatch)["m1"].is_up = False
+    assert "m1 cannot be reached" in document(f"restore file -y {PHRASE}", 1)["error"]["message"]
+    assert not any(writes)
+
+
+def marathon(method, path, body):
+    app = {"id": "/web", "cmd": "serve", "instances": 1}
+    if method == "GET":
+        return 200, {"id": "/", "apps": [app]} if path == "/v2/groups" else {"app": app}
+    if path == "/v2/verdict":
+        return 200, {}
+    return 200, {"deploymentId": "d1", "version": "1"}
+
+
+@pytest.mark.parametrize("words", ["scale web 3", "restart web", "destroy web -y", f"update web env.KEY={SECRET}"])
+@pytest.mark.parametrize(("option", "code", "deployment"), [("-n", 2, None), ("--no-wait", 0, "d1")])
+def test_changes_of_an_app(words, option, code, deployment, document):
+    with serving(marathon) as asked:
+        [app] = document(f"app {words} {option} -m {asked.url}", code)["apps"]
+    assert (app["id"], app["change"], app["deployment"]) == ("/web", words.split()[0], deployment)
+
+
+@pytest.mark.parametrize(
+    ("id", "code", "change", "fields"), [("new", 0, "create", []), ("web", 4, "update", ["cmd", "cpus", "mem"])]
+)
+def test_app_run_names_fields_without_values(id, code, change, fields, document):
+    with serving(marathon) as asked:
+        [app] = document(f"app run --id {id} --cmd {SECRET} --no-wait -m {asked.url}", code)["apps"]
+    assert (app["change"], app["fields"]) == (change, fields)
+
+
+def test_documents_of_secure(document, writes):
+    assert document("secure -n", 2)["runs"][0]["counts"]["pending"] == 1
+    assert document("secure -y")["new_keys"]
+    again = document("secure -y")
+    assert (again["new_keys"], list(again["hosts"])) == (False, ["m1"])
+    assert document("secure --rotate -n", 2)["change"] == "rotate"
+    assert len(document("secure --rotate -y")["runs"]) == 3
+
+
+@pytest.mark.parametrize("switch", ["", "secure: true\n"])
+def test_secure_names_the_next_step(switch, cli, writes):
+    Path("inventory.yaml").write_text(INVENTORY + switch)
+    export = "Next: mesosctl state export FILE, to keep a copy of the new keys\n"
+    assert ("will secure it instead" in cli("secure --rotate -n", 2).out) == (not switch)
+    assert cli("secure -y").out.endswith(export)
+    assert cli("secure -y").out.endswith("Next: mesosctl status\n")
+    assert cli("secure --rotate -y").out.endswith(export)
+
+
+def test_nothing_to_finalize(document, writes, monkeypatch):
+    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[]))
+    found = document("upgrade --finalize -y")
+    assert (found["action"], found["counts"]["changed"], writes) == ("finalize", 0, [])
+
+
+@pytest.mark.parametrize("command", ["upgrade --finalize", "rollback"])
+def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, command):
+    def gather(run):
+        run.report.hosts["a1"].failure = HostFailure(cause="unreachable", message="no route to a1")
+        return Mock(hosts=[])
+
+    monkeypatch.setattr(status, "gather", gather)
+    monkeypatch.setattr(
+        upgrade, "former", lambda run: upgrade.Former(releases={}, zookeepers={}, packages={}, obstacles=[])
+    )
+    printed = "".join(cli(f"{command} -y", 1))
+    assert "no route to a1" in printed
+    assert "no upgrade" not in printed
+    assert writes == []
+
+
+def test_a_dry_run_of_check_repairs_nothing(cli, writes, monkeypatch):
+    finding = CheckResult(check="names", host="m1", severity=CheckSeverity.ERROR, message="unknown")
+    monkeypatch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
+    cli("check --fix --dry-run --yes", 2)
+    assert writes == [False]
+
+
+@pytest.mark.parametrize(
+    "words",
+    ["up --name new --inventory new.yaml", "down", "stop h1", "start h1", "partition h1 h2", "heal", "load web"],
+)
+def test_a_dry_run_of_lab_only_looks(words, cli, monkeypatch):
+    present = Mock(spec=["name", "host", "cuts"])  # any other method fails
+    present.configure_mock(name="lab", **{"host.return_value.name": "h1", "cuts.return_value": {"h1": ["h2"]}})
+    monkeypatch.setattr(lab, "labs", lambda: [present])
+    monkeypatch.setattr(lab, "find", lambda name: present)
+    for name in ("up", "down", "load"):
+        monkeypatch.setattr(lab, name, Mock(side_effect=AssertionError(name)))
+    assert cli(f"lab {words} --dry-run", 2).out.startswith("would ")
+    assert list(Path().iterdir()) == [Path("inventory.yaml")]
+
+
+def test_plan_names_the_version_of_zookeeper(cli, writes):
+    assert f"Will install ZooKeeper {PINNED_VERSION} on m1\n" in cli("plan", 2).out
+    tarball = {"location": "https://example.org/apache-zookeeper-3.9.2-bin.tar.gz", "sha256": "ab" * 32}
+    Path("inventory.yaml").write_text(INVENTORY + yaml.safe_dump({"zookeeper": {"tarball": tarball}}))
+    assert "Will install ZooKeeper 3.9.2 on m1\n" in cli("plan", 2).out

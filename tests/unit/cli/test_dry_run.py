@@ -1,0 +1,79 @@
+"""Every command that changes something has --dry-run, and then changes nothing."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+
+from mesosctl.cli import root
+from mesosctl.errors import ExitCode
+from tests.unit.app_server import serving
+from tests.unit.cli.test_cli import INVENTORY, run
+
+READS = {
+    *(
+        "app history",
+        "app list",
+        "app logs",
+        "app show",
+        "app wait",
+        "audit",
+        "bundle show",
+        "bundle verify",
+        "completion",
+        "doctor",
+        "example",
+        "explain",
+    ),
+    *("hosts list", "inventory", "keys show", "logs", "plan", "proxy show", "proxy test", "schema", "selinux show"),
+    *("status", "validate", "verify", "lab list", "secret list", "user list", "volume list"),
+    *("alert test", "dev status", "nodes", "tasks"),
+    *("job history", "job list", "job logs"),
+}
+LOGINS = {"lab ssh", "ssh"}
+
+
+def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.Command]]:
+    if not isinstance(group, click.Group):
+        yield path.strip(), group
+        return
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        if (found := group.get_command(context, name)) and not found.hidden:
+            yield from commands(found, f"{path} {name}")
+
+
+def test_every_command_that_changes_something_has_it() -> None:
+    found = {name for name, command in commands(root)}
+    dry = {name for name, command in commands(root) if any("--dry-run" in each.opts for each in command.params)}
+    assert found - dry == READS | LOGINS
+
+
+@pytest.mark.parametrize(
+    ("words", "code", "said"),
+    [
+        (["scale", "web", "3"], ExitCode.CHANGES_PENDING, "/web would be scaled: 1 → 3 instances"),
+        (["scale", "web", "1"], ExitCode.OK, "/web already has 1 instance"),
+        (["restart", "web"], ExitCode.CHANGES_PENDING, "/web: 1 instance would be replaced"),
+        (["destroy", "web"], ExitCode.CHANGES_PENDING, "/web would be destroyed"),
+    ],
+)
+def test_of_an_app(words: list[str], code: ExitCode, said: str) -> None:
+    with serving(lambda *_: (200, {"app": {"id": "/web", "cmd": "serve", "instances": 1}})) as asked:
+        done = run("app", *words, "--dry-run", "--marathon", asked.url)
+    assert (done.returncode, done.stdout.strip()) == (code, said), done.stderr
+    assert {(method, path) for method, path, *_ in asked.requests if method != "GET"} == {("POST", "/v2/verdict")}
+
+
+@pytest.mark.parametrize("words", ["init -n -o new.yaml 192.0.2.1", "render -n out", "exec -n true", "dev -n"])
+def test_nothing_is_written(words: str, tmp_path: Path) -> None:
+    inventory = tmp_path / "inventory.yaml"
+    inventory.write_text(INVENTORY)
+    arguments = [str(tmp_path / word) if word in ("new.yaml", "out") else word for word in words.split()]
+    done = run(*arguments, MESOSCTL_STATE=str(tmp_path / "state"), MESOSCTL_INVENTORY=str(inventory))
+    assert done.returncode == ExitCode.CHANGES_PENDING, done.stderr
+    assert done.stdout
+    assert list(tmp_path.iterdir()) == [inventory]

@@ -1,0 +1,116 @@
+"""What `bootstrap` does by itself on a terminal: host keys and preflight checks, on fake hosts."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inventory.load import load_inventory
+from mesosctl.operations import agent_logins
+from mesosctl.tasks import safety_checks
+from mesosctl.tasks.refusal import Refusal
+from mesosctl.transport.host_key_scan import State
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.fake_hosts import FakeHosts
+
+SERVERS = ["m1", "m2", "m3"]
+
+
+@pytest.fixture
+def mesosctl(cli):  # noqa: F811
+    return cli
+
+
+@pytest.fixture
+def hosts(mesosctl, monkeypatch):
+    return FakeHosts(monkeypatch)
+
+
+@pytest.fixture
+def questions(monkeypatch):
+    """A person at a terminal who agrees to everything. Lists what was asked."""
+    asked = []
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: not asked.append(question))
+    return asked
+
+
+def trusted():
+    return [host.name for host in load_inventory(Path("inventory.yaml")).hosts if host.host_keys]
+
+
+def result(check, host, severity=CheckSeverity.ERROR):
+    return CheckResult(check=check, host=host, severity=severity, message=f"about {check}", fix="repair it")
+
+
+def test_unknown_keys_are_confirmed_once_and_reach_the_nodes_in_the_same_run(mesosctl, hosts, questions):
+    hosts["m2"].key_state = hosts["a1"].key_state = State.UNKNOWN
+    assert mesosctl("bootstrap").out.count("SHA256:") == 4
+    assert questions == ["Are these 2 fingerprints correct?", "Cluster demo: Make these changes?"]
+    assert trusted() == [*SERVERS, "a1"]
+    known_to_nodes = next(item for name, item in hosts["m1"].resources.items() if "ssh_known_hosts" in name)
+    assert known_to_nodes.content.count("ssh-ed25519") == 4
+    assert "SHA256:" not in mesosctl("bootstrap").out
+    mesosctl("hosts trust --dry-run --limit m1")
+
+
+def test_keys_that_are_declined_are_not_stored_and_nobody_logs_in(mesosctl, hosts, questions, monkeypatch):
+    hosts["a1"].key_state = State.UNKNOWN
+    monkeypatch.setattr("click.confirm", lambda question: False)
+    mesosctl("bootstrap", 4)
+    assert (trusted(), hosts.gathered) == ([], [])
+
+
+@pytest.mark.parametrize(("line", "code"), [("bootstrap --yes", 0), ("bootstrap --dry-run", 2), ("plan", 2)])
+def test_only_a_person_can_trust_a_key(line, code, mesosctl, hosts, questions):
+    """The fake hosts let everybody in; a real connection refuses a key that is not stored."""
+    hosts["a1"].key_state = State.UNKNOWN
+    mesosctl(line, code)
+    assert (trusted(), questions) == ([], [])
+
+
+def test_a_changed_key_is_not_trusted_along_with_unknown_ones(mesosctl, hosts, questions):
+    hosts["m1"].key_state, hosts["a1"].key_state = State.CHANGED, State.UNKNOWN
+    assert "THE KEY OF m1 HAS CHANGED" in mesosctl("bootstrap").out
+    assert questions[0] == "Is this fingerprint correct?"
+    assert trusted() == ["m2", "m3", "a1"]
+
+
+def test_a_limit_keeps_other_agents_from_being_asked_for_keys(mesosctl, hosts, questions):
+    mesosctl("bootstrap --limit m1")
+    assert trusted() == SERVERS
+
+
+def test_a_failed_check_of_a_new_host_refuses_until_it_is_accepted(mesosctl, hosts, questions):
+    hosts.check_results = [result("disk", "m1"), result("disk", "m2"), result("memory", "a1", CheckSeverity.WARNING)]
+    said = mesosctl("bootstrap", 4).err
+    assert "m1-m2: about disk [disk]" in said
+    assert "warning: a1: about memory [memory]" in said
+    assert (hosts.written, hosts.locked, questions) == ([], [], [])
+    assert "failed, and were accepted" in mesosctl("bootstrap --accept disk").out
+    assert hosts.written
+
+
+def test_accepting_a_refusal_accepts_the_check_that_repeats_it(mesosctl, hosts, questions):
+    hosts.check_results = [result("ports", "m1")]
+    mesosctl("bootstrap --accept port-foreign")
+
+
+def test_installed_and_silent_hosts_do_not_keep_a_running_cluster_from_being_repaired(mesosctl, hosts, questions):
+    for name in SERVERS:
+        hosts[name].facts = replace(hosts[name].facts, enabled=frozenset({"zookeeper"}))
+    hosts.check_results = [result("certificates", "m1")]
+    assert "Preflight checks of 1 new host passed." in mesosctl("bootstrap").out
+    hosts["a1"].is_up = False
+    hosts.check_results = [result("ssh", "a1")]
+    assert "Preflight" not in mesosctl("bootstrap", 1).out
+
+
+def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr(agent_logins, "masters_to_tell", lambda context: [context.cluster.host("m1")])
+    monkeypatch.setattr(agent_logins.shared_login, "knows_logins", lambda facts: True)
+    monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: [Refusal("danger", "a1", "data is lost", "do not")])
+    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    assert "[danger]" in mesosctl("bootstrap --yes --limit a1", 4).err
+    assert hosts.written == []

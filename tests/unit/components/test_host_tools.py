@@ -1,0 +1,123 @@
+"""The programs that mesosctl runs on hosts are declared, and installed where they are missing."""
+
+from __future__ import annotations
+
+import io
+import re
+import shutil
+import subprocess
+import tarfile
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+import mesosctl
+from mesosctl.distribution.offline import requirements
+from mesosctl.distribution.offline.create import BundleMaker
+from mesosctl.engine.scripts import script
+from mesosctl.facts import assumed
+from mesosctl.model import Cluster, Host, Role, Zookeeper
+from mesosctl.model.distribution import Tarball
+from mesosctl.resources.program import assemble
+from mesosctl.tasks import needrestart, tools
+from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.mesos.python import advice, python_of
+
+HOST = Host(name="h", address="10.0.0.1", roles=frozenset({Role.MASTER}))
+CLUSTER = Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=(HOST,))
+OFTEN_MISSING = (
+    "tar|gzip|gunzip|zcat|bzip2|xz|zstd|zip|unzip|cpio|find|xargs|cmp|diff|patch|which|hostname|ps|pgrep|pkill|"
+    "killall|pidof|sysctl|fuser|lsof|ip|ss|netstat|ifconfig|ping|dig|nslookup|nc|ncat|socat|curl|wget|rsync|jq|bc|"
+    "perl|git|openssl|gpg|su|runuser|setpriv|setsid|flock|findmnt|mountpoint|nsenter|unshare|useradd|groupadd|usermod|"
+    "setfacl|semanage|lsb_release|strings|xxd"
+)
+PROVIDED_OTHERWISE = {
+    "openssl": "installed with Mesos where there is TLS",
+    "socat": "installed for the proxy of git",
+    "curl": "rpm depends on it; elsewhere only asked about its proxy, if it is there",
+    "wget": "only asked about its proxy, if it is there",
+    "perl": "probes fall back on Python",
+    "git": "only asked about its proxy, if it is there",
+}
+CALL = re.compile(rf"""(?:^|[|;&("'!]|\b(?:then|do|if|exec|env|timeout \S+) )\s*({OFTEN_MISSING}) +[-"'$/{{]""", re.M)
+
+
+def test_every_program_that_hosts_may_lack_is_declared() -> None:
+    root = Path(mesosctl.__file__).parent
+    sources = [path for suffix in ("sh", "j2", "py") for path in root.rglob(f"*.{suffix}")]
+    on_hosts = [path for path in sources if path.relative_to(root).parts[0] not in ("lab", "runtime", "cli")]
+    callers = {program: path.name for path in on_hosts for program in CALL.findall(path.read_text())}
+    assert {"tar", "gzip", "find", "cmp", "ss", "useradd"} <= callers.keys()
+    assert {name: file for name, file in callers.items() if name not in (*tools.PROGRAMS, *PROVIDED_OTHERWISE)} == {}
+
+
+@pytest.mark.parametrize(
+    ("family", "missing", "changes", "packages"),
+    [
+        ("redhat", "", {}, ()),
+        ("redhat", "tar xargs pgrep bzip2 xz", {}, ("tar", "findutils", "procps-ng")),
+        ("debian", "xz bzip2", {"zookeeper": Zookeeper(tarball=Tarball("zk.tar.xz", "0" * 64))}, ("xz-utils",)),
+        ("debian", "ss gzip", {"bundle": Path("fleet.tar")}, ("gzip",)),
+    ],
+)
+def test_only_missing_and_needed_tools_are_installed(family, missing, changes, packages) -> None:
+    facts = replace(assumed(family), missing_programs=frozenset(missing.split()))
+    assert tools.missing_packages(replace(CLUSTER, **changes), facts) == packages
+
+
+@pytest.mark.parametrize("programs", [("tar", "gzip"), ("python3",)])
+@pytest.mark.parametrize(("mode", "flat", "path"), [("w:gz", "", "folder/file"), ("w", "flat", "file")])
+def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode, flat, path) -> None:
+    for name in programs:
+        (tmp_path / name).symlink_to(shutil.which(name, path="/usr/bin:/bin"))
+    with tarfile.open(tmp_path / "archive", mode) as archive:
+        member = tarfile.TarInfo("folder/file")
+        member.size = 7
+        archive.addfile(member, io.BytesIO(b"content"))
+    body = [script("operations/offline.sh", {}), f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n"]
+    subprocess.run(["sh", "-s"], input=assemble(body, nonce="n", write=False), text=True, check=True)
+    assert (tmp_path / path).read_text() == "content"
+
+
+@pytest.mark.parametrize(
+    ("release", "present", "offered", "package", "is_poor"),
+    [
+        ("9.7", "", "", "python3.12", False),
+        ("8.10", "", "", "python3.12", False),
+        ("9.2", "", "", "python3.11", False),
+        ("9.2", "", "python3.12", "python3.12", False),
+        ("9.7", "", "python3.11", "python3.11", False),
+        ("9.7", "3.11", "python3.12", "python3.11", True),
+        ("9.2", "3.12 3.11", "", "python3.12", False),
+        ("10.1", "3.12", "", "python3", False),
+    ],
+)
+def test_rhel_gets_a_maintained_python_and_keeps_an_installed_one(release, present, offered, package, is_poor) -> None:
+    pythons = tuple((f"/usr/bin/python{version}", f"{version}.9") for version in present.split())
+    facts = replace(assumed("redhat"), os_version=release, pythons=pythons, offered_python=offered)
+    assert (python_of(facts).package, bool(advice(facts))) == (package, is_poor)
+
+
+def test_a_pre_release_of_python_is_pointed_out() -> None:
+    facts = replace(assumed("debian"), os_id="ubuntu", os_version="22.04")
+    assert advice(facts) is None
+    assert advice(replace(facts, pythons=(("/usr/bin/python3.11", "3.11.0rc1"),)))[0] == "3.11.0rc1 is a pre-release"
+
+
+@pytest.mark.skipif(not shutil.which("perl"), reason="needrestart reads its configuration with Perl")
+def test_needrestart_leaves_the_clusters_services_alone() -> None:
+    assert needrestart.resources(CLUSTER, HOST, assumed("debian")) == []
+    [file] = needrestart.resources(
+        CLUSTER, replace(HOST, roles=frozenset(Role), with_names=True), replace(assumed("debian"), needrestart=True)
+    )
+    units = [f"{component.service}.service" for component in COMPONENTS if component.role is not Role.MONITORING]
+    program = file.content + 'for $u (@ARGV) { $u =~ $_ and print "$u " for keys %{$nrconf{override_rc}} }'
+    assert subprocess.check_output(["perl", "-e", program, "ssh.service", *units], text=True).split() == units
+
+
+@pytest.mark.parametrize(("extra", "pythons"), [((), [(3, 12), (3, 11)]), (("python3.11",), [(3, 11)])])
+def test_a_bundle_serves_new_and_installed_rhel_hosts(tmp_path: Path, extra, pythons) -> None:
+    system = requirements.complete(CLUSTER, requirements.named("rocky:9", "x86_64"), extra)
+    assert {"tar", "gzip", "openssh-server"} <= {name for names in system.components.values() for name in names}
+    assert [platform.python for platform in BundleMaker(CLUSTER, [system], (), tmp_path)._platforms()] == pythons

@@ -1,0 +1,57 @@
+"""The reported reason why a service does not start: the right line of its log, whatever else the log has.
+
+Each case holds the reason, a log, the errors beside it and the journal, as programs wrote them. Those of Mesos are
+Apache's of 1.11; others follow reports of Marathon's users.
+"""
+
+from __future__ import annotations
+
+import shlex
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from mesosctl import resources
+from mesosctl.engine.failure_causes import classify_failure, why_exiting
+from mesosctl.report import Result, Status
+
+FOLDER = Path(__file__).parents[1] / "cases" / "service_logs"
+SERVICES = Path(resources.__path__[0]) / "services.sh"
+
+CASES = sorted(path.stem for path in FOLDER.glob("*.txt"))
+
+
+def parts(case: str) -> dict[str, str]:
+    """The texts of a case, by name; each begins with a line `== NAME ==`."""
+    found = (FOLDER / f"{case}.txt").read_text().split("\n== ")
+    split = (part.removeprefix("== ").partition(" ==\n") for part in found)
+    return {name: text.rstrip("\n") for name, _, text in split}
+
+
+def run(case: str, folder: Path, command: str) -> str:
+    """What a function of services.sh prints on a host with such logs."""
+    texts = {"log": "", "errors": "", **parts(case)}
+    log, journal = folder / "program.INFO", folder / "journal"
+    for path, part in ((journal, "journal"), (log, "log"), (log.with_suffix(".ERROR"), "errors")):
+        if texts[part]:
+            path.write_text(texts[part] + "\n")
+    stand_ins = f"nl='\n'\njournalctl() {{ cat {shlex.quote(str(journal))}; }}\nsystemctl() {{ echo '● program'; }}\n"
+    program = f"{stand_ins}{SERVICES.read_text()}\n{command} {shlex.quote(str(log))}\n"
+    return subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=False).stdout
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_status_says_why_a_service_keeps_exiting(case: str, tmp_path: Path) -> None:
+    error = why_exiting("h1", "program", run(case, tmp_path, "faults program").splitlines())
+    assert error.what == f"service program: the service keeps exiting: {parts(case)['reason']}"
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_a_failed_start_says_why_first(case: str, tmp_path: Path) -> None:
+    said = run(case, tmp_path, "why systemd program")
+    message = f"not ready within 120 seconds:\n{said}".rstrip("\n")
+    error = classify_failure("h1", Result(resource="service program", status=Status.FAILED, message=message))
+    first, *rest = error.what.splitlines()
+    assert first == f"service program: not ready within 120 seconds: {parts(case)['reason']}"
+    assert not any("ZOO_INFO" in line for line in rest)

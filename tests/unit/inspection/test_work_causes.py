@@ -1,0 +1,237 @@
+"""What `status` and `doctor` make of apps, probes, sessions, Pythons and certificates."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import json
+import subprocess
+import sys
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+from pathlib import Path
+
+import click
+import pytest
+
+from mesosctl.app_diagnosis import AppDiagnosis
+from mesosctl.cli.output.health_lines import app_lines, certificate_lines
+from mesosctl.engine.scripts import TELL
+from mesosctl.facts import assumed
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection import work_causes
+from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
+from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.status import ClusterStatus, read
+from mesosctl.model import Cluster, Host, Mesos, Role, Tls
+from mesosctl.model.expiry import Expiry
+from mesosctl.security import certificates
+from mesosctl.tasks import certificate_expiry
+from mesosctl.tasks import monitoring_service as monitoring
+from mesosctl.tasks.marathon import component as marathon
+from mesosctl.tasks.mesos import interpreter, master
+from mesosctl.tasks.mesos.master import Masters
+from mesosctl.tasks.status import HostStatus
+from mesosctl.tasks.zookeeper import session
+
+AGENT = Host(name="a1", address="10.0.0.9", roles=frozenset({Role.AGENT}))
+SERVER = Host(name="z1", address="10.0.0.1", roles=frozenset({Role.ZOOKEEPER, Role.MONITORING}), zookeeper_id=1)
+CLUSTER = Cluster(name="c", hosts=(SERVER, AGENT), path=Path("inventory.yaml"), state_dir=Path("state"))
+NOW = datetime.now(UTC)
+
+
+def answer(*lines):
+    values = PrintedValues("N")
+    for line in lines:
+        values.line(f"N {line}")
+    return values
+
+
+def status_with(*apps, drained=()):
+    members = {"leaders": ("m1",), "followers": (), "missing": (), "address": "", "tasks": 0}
+    masters = Masters(**members, agents=1, agents_declared=1, drained=drained, draining=(), frameworks=1)
+    marathons = marathon.Marathons(**members, apps=len(apps), troubled=apps)
+    return ClusterStatus(hosts=(), healths={"masters": masters, "marathon": marathons})
+
+
+def waits(cause, *hosts):
+    return AppDiagnosis(id="/db", status="waiting", cause=cause, message="why", hosts=hosts, desired=1)
+
+
+CRASHES = AppDiagnosis(id="/web", status="failing", cause="crash", message="crashed once", running=1, desired=2)
+
+
+def test_apps_in_trouble_are_listed_and_the_cluster_stays_green():
+    status = status_with(waits("resources"), CRASHES)
+    assert status.green
+    assert [click.unstyle(line) for line in app_lines(status)] == [
+        "Apps: 1 failing, 1 waiting",
+        "  /web is failing, 1 of 2 running: crashed once",
+        "  /db is waiting, 0 of 1 running: why",
+    ]
+
+
+@pytest.mark.parametrize(
+    ("app", "drained", "causes"),
+    [
+        (CRASHES, ("a1",), []),
+        (waits("resources"), (), []),
+        (waits("volume", "a1"), (), []),
+        (waits("no-offers"), ("a1",), [("drained", ("a1",))]),
+        (waits("volume", "a1"), ("a1",), [("drained-volume", ("a1",))]),
+        (waits("volume", "old"), (), [("lost-volume", ("old",))]),
+    ],
+)
+def test_an_app_is_a_cause_only_if_the_cluster_is_at_fault(app, drained, causes):
+    named = work_causes.of_apps(CLUSTER, status_with(app, drained=drained))
+    assert [(cause.id, cause.hosts) for cause in named] == causes
+
+
+@pytest.mark.parametrize(
+    ("app", "cause"),
+    [
+        (waits("volume", "a1"), "missing-volume"),
+        (waits("unreachable", "old"), "cut-off"),
+        (waits("secret"), "secrets-off"),
+        (waits("held"), "held"),
+        (waits("no-offers"), "full"),
+        (waits("a cause of a later release"), "apps-stuck"),
+        (replace(waits("refused"), status="unserved"), "apps-stuck"),
+        (replace(waits("bad-label"), status="unserved"), None),
+        (waits("constraint"), None),
+        (CRASHES, None),
+    ],
+)
+def test_an_app_that_cannot_work_is_a_cause_unless_the_fault_is_its_own(app, cause):
+    assert [named.id for named in work_causes.of_stuck_apps(CLUSTER, status_with(app))] == ([cause] if cause else [])
+
+
+def test_tasks_on_a_disconnected_agent_are_a_cause():
+    agents = [
+        {"hostname": "gone", "active": False, "used_resources": {"cpus": 1}},
+        {"hostname": "empty", "active": False, "used_resources": {"cpus": 0}},
+        {"hostname": "drained", "active": False, "deactivated": True, "used_resources": {"cpus": 1}},
+    ]
+    word = base64.b64encode(gzip.compress(json.dumps({"slaves": agents}).encode())).decode()
+    state = master.read(answer("standing leader", f"slaves {word}"))
+    status = ClusterStatus(hosts=(HostStatus(host="m1", standings={Role.MASTER: state}),))
+    assert [(cause.id, cause.hosts) for cause in work_causes.of_cut_off_agents(status, ())] == [("cut-off", ("gone",))]
+    assert not list(work_causes.of_cut_off_agents(status, ["gone"]))
+
+
+def test_probes_that_fail_alike_are_one_cause():
+    verdicts = (ProbeVerdict.PASSED, ProbeVerdict.PORT, ProbeVerdict.NOT_PROBED, ProbeVerdict.PORT)
+    (cause,) = work_causes.of_probes(AgentProbe(f"a{number}", verdict) for number, verdict in enumerate(verdicts))
+    assert (cause.id, cause.hosts) == ("port-blocked", ("a1", "a3"))
+
+
+def test_an_agent_with_a_volume_that_is_set_aside_is_not_green():
+    items = {"set_aside": [{"kind": "volume", "id": "db#data#1", "reason": "why"}]}
+    word = base64.b64encode(gzip.compress(json.dumps(items).encode())).decode()
+    host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", f"agent_set_aside {word}"), AGENT)
+    assert not ClusterStatus(hosts=(host,)).green
+
+
+def test_marathon_is_counted_by_the_names_of_1_7_too():
+    state = marathon.read(answer("metric marathon.apps.active.gauge 3", "metric marathon.instances.running.gauge 7"))
+    assert (state.apps, state.tasks) == (3, 7)
+
+
+UNIT = "LoadState=loaded ActiveState=active UnitFileState=enabled"
+
+
+@pytest.mark.parametrize(
+    ("host", "works", "fault", "cause"),
+    [
+        (
+            AGENT,
+            (f"unit mesos-agent {UNIT}", "registered yes"),
+            "python_replaced /usr/bin/python3.11",
+            "python-replaced",
+        ),
+        (
+            replace(SERVER, roles={Role.ZOOKEEPER}),
+            (f"unit zookeeper {UNIT}", "srvr Mode: leader"),
+            "refuses_sessions yes",
+            "no-session",
+        ),
+    ],
+)
+def test_a_service_that_runs_but_cannot_work_is_not_green(host, works, fault, cause):
+    assert ClusterStatus(hosts=(read(answer(*works), host),)).green
+    status = ClusterStatus(hosts=(read(answer(*works, fault), host),))
+    assert not status.green
+    assert [each.id for each in diagnose(CLUSTER, {}, (), status)] == [cause]
+
+
+@pytest.mark.parametrize(
+    ("srvr", "in_use"),
+    [
+        ("Mode: leader\nNode count: 5", False),
+        ("Node count: 12\r\nProposal sizes: 1", True),
+        ("not serving", False),
+        ("", False),
+    ],
+)
+def test_an_empty_ensemble_gets_no_session(srvr, in_use):
+    command = f"said='{srvr}'; {session.is_in_use('said')}"
+    assert (subprocess.run(["sh", "-c", command], check=False).returncode == 0) is in_use
+
+
+PRESENT = f"python{sys.version_info[0]}.{sys.version_info[1]}"
+
+
+@pytest.mark.parametrize(
+    ("packed_for", "link", "replaced"),
+    [(PRESENT, sys.executable, False), (PRESENT, "/gone", True), ("python3.1", sys.executable, True)],
+)
+def test_the_runtimes_python_is_tried(tmp_path, packed_for, link, replaced):
+    (tmp_path / "lib/mesosctl/lib" / packed_for).mkdir(parents=True)
+    (tmp_path / "lib/mesosctl/bin").mkdir()
+    (tmp_path / "lib/mesosctl/bin/python3").symlink_to(link)
+    program = f"n=N\n{TELL}{interpreter.question((str(tmp_path), str(tmp_path / 'none')))}"
+    printed = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=True).stdout
+    assert printed == (f"N python_replaced {link}\n" if replaced else "")
+
+
+def test_only_the_authority_that_signed_counts_and_no_key_is_sent(tmp_path):
+    authority, stranger = certificates.authority("c", NOW), certificates.authority("old", NOW - timedelta(days=9000))
+    own = certificates.certified(authority, ("a1",), NOW)
+    cluster = replace(CLUSTER, mesos=Mesos(prefix=str(tmp_path), tls=Tls(certificate="c.pem", key="k.pem")))
+    (tmp_path / "etc/mesos").mkdir(parents=True)
+    (tmp_path / "etc/mesos/certificate.pem").write_text(own.identity.key + own.identity.certificate)
+    (tmp_path / "etc/mesos/ca.pem").write_text(stranger.certificate + authority.certificate)
+    program = f"n=N\n{TELL}{certificate_expiry.question(cluster).splitlines()[0]}"
+    word = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=True).stdout.split()[2]
+    assert b"PRIVATE" not in base64.b64decode(word)
+    host, signer = certificate_expiry.read([word])
+    assert (host, signer.kind) == (Expiry("host", int(own.until)), "authority")
+    assert signer.until > host.until
+
+
+@pytest.mark.parametrize(
+    ("kind", "days", "green", "words"),
+    [
+        ("host", 91, True, []),
+        ("host", 89.5, True, ["Certificates on a1: the certificate expires in 89 days, on", "→ mesosctl bootstrap"]),
+        ("authority", 30.5, True, ["the certificate authority expires in 30 days", "→ mesosctl secure --rotate"]),
+        ("host", -1, False, ["the certificate expired on", "→ mesosctl bootstrap"]),
+    ],
+)
+def test_certificates_are_reported_90_days_ahead(kind, days, green, words):
+    expiry = Expiry(kind, int((NOW + timedelta(days=days)).timestamp()))
+    status = ClusterStatus(hosts=(HostStatus(host="a1", certificates=(expiry,)),))
+    lines = map(click.unstyle, certificate_lines(replace(CLUSTER, secure=True), status))
+    assert all(word in line for word, line in zip(words, lines, strict=True))
+    assert status.green is green
+
+
+def test_the_node_exporter_has_the_certificates_and_all_disks():
+    authority = certificates.authority("c", NOW)
+    own = certificates.certified(authority, ("a1",), NOW)
+    cluster = replace(CLUSTER, mesos=Mesos(tls=Tls(certificate="c.pem", key="k.pem", ca=authority.certificate)))
+    resources = monitoring.resources(cluster, replace(AGENT, certificate=own.identity.certificate), assumed("debian"))
+    content = "".join(getattr(resource, "content", "") for resource in resources)
+    assert f'mesosctl_certificate_expiry_timestamp_seconds{{kind="host"}} {int(own.until)}\n' in content
+    assert '{kind="authority"}' in content
+    assert "--collector.filesystem.mount-points-exclude=^/(dev|proc|run|sys|var/" in content

@@ -1,0 +1,140 @@
+"""Reading clusters that were set up by hand, from what was recorded of such hosts.
+
+`cases/by_hand/KIND/HOST.txt` has the files and processes of a host: `=== PATH` before each file, `=== process PROGRAM
+[UNIT]` before a command line, and `--- environment` before its variables. `inventory.yaml` beside them is the result;
+after a wanted change: GOLDEN=update pytest tests/unit/inventory/test_takeover.py, then read the diff.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+import yaml
+
+from mesosctl.engine.scripts import TELL
+from mesosctl.errors import MesosctlError
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inventory.initial import targets
+from mesosctl.inventory.load import read_bytes
+from mesosctl.resources.program import assemble
+from mesosctl.takeover import cluster, inventory, survey
+from mesosctl.takeover.draft import Draft
+
+CASES = Path(__file__).parents[1] / "cases" / "by_hand"
+KINDS = {"guide": {"h1": "172.30.1.11", "h2": "172.30.1.12"}, "mesosphere": {"m1": "192.0.2.11", "a1": "192.0.2.21"}}
+KINDS["debian"] = {"z1": "192.0.2.11"}
+
+
+@pytest.fixture(autouse=True)
+def _state(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+
+
+def lay_out(recording: str, root: Path, hostname: str, address: str) -> None:
+    """Make the files and /proc of a recorded host below a folder."""
+    processes = 100
+    for part in re.split(r"^=== ", recording, flags=re.MULTILINE)[1:]:
+        name, _, content = part.partition("\n")
+        if not name.startswith("process "):
+            path = root / name[1:]
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text(content)
+            continue
+        _, program, unit, *_ = f"{name} -".split(" ")
+        words, _, environment = content.partition("--- environment\n")
+        processes += 1
+        folder = root / "proc" / str(processes)
+        folder.mkdir(parents=True)
+        folder.joinpath("cmdline").write_text(words.replace("\n", "\0"))
+        folder.joinpath("environ").write_text(environment.replace("\n", "\0"))
+        folder.joinpath("cgroup").write_text(f"0::/system.slice/{unit}\n" if unit != "-" else "0::/\n")
+        folder.joinpath("exe").symlink_to(program)
+    kernel = root / "proc" / "sys" / "kernel"
+    kernel.mkdir(parents=True)
+    kernel.joinpath("hostname").write_text(f"{hostname}\n")
+    net = root / "proc" / "net"
+    net.mkdir()
+    net.joinpath("fib_trie").write_text(f"  |-- {address}\n     /32 host LOCAL\n  |-- 127.0.0.1\n     /32 host LOCAL\n")
+
+
+def surveyed(kind: str, host: str, root: Path) -> survey.Survey:
+    """What the program for hosts says of a recorded one."""
+    lay_out((CASES / kind / f"{host}.txt").read_text(), root, host, KINDS[kind][host])
+    program = assemble([TELL, survey.program(str(root))], nonce="n", write=False)
+    done = subprocess.run(["sh", "-s"], input=program, capture_output=True, text=True, check=True)
+    answer = PrintedValues("n")
+    for line in done.stdout.splitlines():
+        answer.line(line)
+    assert answer.complete
+    assert not done.stderr
+    found = survey.read(answer)
+    # the files belong to whoever runs the tests
+    processes = tuple(replace(process, user="zookeeper") for process in found.processes)
+    configured = found.zookeeper and replace(found.zookeeper, owner="zookeeper")
+    return replace(found, processes=processes, zookeeper=configured)
+
+
+def described(kind: str, folder: Path, names: tuple[str, ...] = ()) -> tuple[Draft, list[cluster.Other], str]:
+    chosen = names or tuple(KINDS[kind])
+    read = [
+        cluster.Read(target, False, surveyed(kind, host, folder / host))
+        for host, target in zip(chosen, targets([KINDS[kind][host] for host in chosen]), strict=True)
+    ]
+    draft, others = cluster.describe(read, None)
+    return draft, others, inventory.text(draft, others, folder / "inventory.yaml")
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_the_inventory_of_a_cluster_set_up_by_hand(kind: str, tmp_path: Path) -> None:
+    *_, text = described(kind, tmp_path)
+    expected = CASES / kind / "inventory.yaml"
+    if os.environ.get("GOLDEN") == "update":
+        expected.write_text(text)
+    assert text == expected.read_text()
+    assert not read_bytes(text.encode(), tmp_path / "inventory.yaml", require_secrets=False).errors
+
+
+def test_secrets_are_references(tmp_path: Path) -> None:
+    draft, _, text = described("mesosphere", tmp_path)
+    shown = text + repr(draft.remarks) + repr(draft.secrets)
+    assert "s3cret" not in shown
+    assert set(draft.secrets) == {"ZK_PASSWORD", "PROXY_PASSWORD", "MARATHON_HTTP_CREDENTIALS"}
+    assert all(f"env:{name}" in text for name in draft.secrets)
+
+
+def test_secrets_that_differ_are_not_shown() -> None:
+    draft = Draft()
+    found = {"m1": {"zk": "zk://a:one-s3cret@z/mesos", "credentials": "x"}, "m2": {"zk": "zk://a:two-s3cret@z/mesos"}}
+    draft.agree(found, "mesos-master")
+    assert [remark.where for remark in draft.remarks] == ["m2", "m2"]
+    assert "s3cret" not in repr(draft.remarks)
+
+
+def test_hosts_that_were_not_given_are_found(tmp_path: Path) -> None:
+    draft, others, text = described("guide", tmp_path, ("h1",))
+    assert [(other.name, other.address) for other in others] == [("node1", "172.30.1.12"), ("node2", "172.30.1.13")]
+    assert draft.hosts["node2"] == {
+        "address": "172.30.1.13",
+        "roles": ("zookeeper", "master", "agent"),
+        "zookeeper_id": 3,
+    }
+    assert text.count("# Not read") == 2
+
+
+def test_the_given_key_is_written(tmp_path: Path) -> None:
+    (key := tmp_path / "key").touch()
+    host, address = next(iter(KINDS["guide"].items()))
+    read = cluster.Read(targets([address])[0], False, surveyed("guide", host, tmp_path / host))
+    text = inventory.text(*cluster.describe([read], None, key), tmp_path / "inventory.yaml")
+    assert yaml.safe_load(text)["ssh"]["key"] == str(key)
+
+
+def test_hosts_without_a_cluster_are_no_cluster(tmp_path: Path) -> None:
+    read = cluster.Read(targets(["192.0.2.1"])[0], False, survey.Survey(hostname="web"))
+    with pytest.raises(MesosctlError, match="no ZooKeeper, Mesos or Marathon"):
+        cluster.describe([read], None)

@@ -1,0 +1,112 @@
+"""inventory.vagrant.yaml is an inventory like any other, and the only place that says which machines there are."""
+
+from __future__ import annotations
+
+import re
+import runpy
+import shutil
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from mesosctl.distribution.debian import Release
+from mesosctl.inventory import spec_lists
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Role
+
+ROOT = Path(__file__).parents[3]
+SERVER = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
+
+
+def test_the_inventory() -> None:
+    cluster = load_inventory(ROOT / "inventory.vagrant.yaml")
+    assert {host.name: set(host.roles) for host in cluster.hosts} == {
+        **dict.fromkeys(("m1", "m2", "m3"), SERVER),
+        "a1": {Role.AGENT},
+        "a2": {Role.AGENT},
+    }
+    assert {(host.ssh.user, host.ssh.sudo) for host in cluster.hosts} == {("vagrant", True)}
+    assert len({host.address for host in cluster.hosts}) == 5
+
+
+def test_machines_are_named_nowhere_else() -> None:
+    files = [ROOT / "Vagrantfile", *(file for file in (ROOT / "vagrant").rglob("*") if file.is_file())]
+    cluster = load_inventory(ROOT / "inventory.vagrant.yaml")
+    for file in files:
+        words = set(re.findall(r"[\w.]+", file.read_text(errors="replace")))
+        named = words & {word for host in cluster.hosts for word in (host.name, host.address)}
+        assert not named, f"{file}: {named}"
+
+
+def test_the_documentation_names_every_variable() -> None:
+    pattern = r"MESOSCTL_VAGRANT_\w+"
+    read = set(re.findall(pattern, (ROOT / "Vagrantfile").read_text()))
+    assert set(re.findall(pattern, (ROOT / "docs" / "vagrant.md").read_text())) == read
+
+
+def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    def key() -> Path | None:
+        return load_inventory(ROOT / "inventory.vagrant.yaml").hosts[0].ssh.key
+
+    monkeypatch.setenv("VAGRANT_HOME", str(tmp_path))
+    assert key() == tmp_path / "insecure_private_key"
+    monkeypatch.delenv("VAGRANT_HOME")
+    assert key() == Path.home() / ".vagrant.d/insecure_private_key"
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "name: 2026-01-01\nhosts:\n  a: &a {address: 192.0.2.1, roles: [master, zookeeper, agent]}\n"
+        "  b: {<<: *a, address: 192.0.2.2, roles: [agent]}\n",
+        "masters: [192.0.2.1]\nzookeepers: [192.0.2.1]\nslaves: [192.0.2.2, 192.0.2.3]\nmarathon: {port: 8081}\n",
+        "masters: 192.0.2.1\nagents: b=ops@192.0.2.2, 192.0.2.3:22\ningress: [b, 192.0.2.4]\nmonitors: m=192.0.2.1\n",
+        (ROOT / "inventory.vagrant.yaml").read_text().partition("ssh:")[0],
+    ],
+)
+def test_the_vagrantfile_reads_what_mesosctl_reads(text: str, tmp_path: Path) -> None:
+    ruby = shutil.which("ruby")
+    if not ruby:
+        pytest.skip("needs ruby")
+    inventory = tmp_path / "inventory.yaml"
+    inventory.write_text(text)
+    show = "require ARGV[0]; Machines.read(ARGV[1]).each { |machine| puts machine.to_a.join(' ') }"
+    command = [ruby, "-e", show, str(ROOT / "vagrant/machines.rb"), str(inventory)]
+    machines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+    hosts = load_inventory(inventory).hosts
+    assert sorted(machines) == sorted(
+        f"{host.name} {host.address} {host.ssh.user.replace('root', 'vagrant')}" for host in hosts
+    )
+
+
+def test_the_vagrantfile_knows_every_list() -> None:
+    known = re.findall(r"LISTS = %w\[(.*)\]", (ROOT / "vagrant/machines.rb").read_text())[0].split()
+    assert set(known) == {
+        *spec_lists.ALSO_SECTIONS,
+        *(name for key in spec_lists.KEYS for name in (key.name, *key.synonyms)),
+    }
+
+
+def box(provider: str, release: str, choice: str = "") -> list[str]:
+    """The name and the address of the box that the Vagrantfile uses."""
+    ruby = shutil.which("ruby")
+    if not ruby:
+        pytest.skip("needs ruby")
+    show = "require ARGV[0]; puts Box.source(ARGV[2], ARGV[3], ARGV[4], ARGV[1]).to_a.compact"
+    command = [ruby, "-e", show, str(ROOT / "vagrant/box.rb"), str(ROOT), provider, release, *choice.split()]
+    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()
+
+
+@pytest.mark.parametrize("release", Release)
+def test_libvirt_starts_from_the_box_that_is_built(release: Release) -> None:
+    built = runpy.run_path(str(ROOT / "vagrant/build.py"))["box_file"](release)
+    assert box("libvirt", release) == [built.stem, str(built)]
+
+
+def test_only_a_box_given_by_name_has_no_address() -> None:
+    assert box("virtualbox", "bookworm")[1].startswith("https://cloud-images.ubuntu.com/")
+    assert box("libvirt", "bookworm", "ours/debian") == ["ours/debian"]
+    local, remote = (box("libvirt", "bookworm", choice) for choice in ("package.box", "https://a.example/package.box"))
+    assert (local[1], remote[1]) == (str(ROOT / "package.box"), "https://a.example/package.box")
+    assert local[0] != remote[0]

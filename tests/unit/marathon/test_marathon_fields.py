@@ -1,0 +1,387 @@
+"""No field of an app, a pod or a group is dropped silently. With GOLDEN=update this writes docs/fields.md."""
+
+# ruff: noqa: E501 - the manual's lines are longer
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec.inspect as types
+import pytest
+
+from mesosctl.marathon_model import (
+    Pod,
+    Setup,
+    ValidationError,
+    admit,
+    app_json,
+    parse_app,
+    parse_pod,
+    pod_json,
+    refusals,
+    unknown_fields,
+)
+from mesosctl.marathon_model.app_parser import AppForm
+from mesosctl.marathon_model.field_table import TABLES, Ignored, Implemented, OwnRole, ReadOnly, RefusedField
+from mesosctl.marathon_model.group_parser import GroupForm
+from mesosctl.runtime.flags.marathon import MarathonFlags
+from tests.unit.expected_files import assert_same
+
+ROOT = Path(__file__).parents[3]
+UPSTREAM = [tuple(line.split()) for line in (ROOT / "tests/data/marathon-names/fields.txt").read_text().splitlines()]
+FORMS = {"app": types.type_info(AppForm), "pod": types.type_info(Pod), "group": types.type_info(GroupForm)}
+MINIMAL: dict[str, Any] = {
+    "app": {"id": "/a", "cmd": "x"},
+    "pod": {"id": "/p", "containers": [{"name": "c", "exec": {"command": {"shell": "x"}}}]},
+    "group": {"id": "/g"},
+}
+
+
+def is_covered(kind: str, path: str) -> bool:
+    """By an entry of its own, or by one above it that is not implemented."""
+    table = TABLES[kind]
+    above = (entry for entry, treatment in table.items() if not isinstance(treatment, Implemented))
+    return path in table or any(path.startswith(f"{entry}.") for entry in above)
+
+
+def inner_forms(form: types.Type) -> Iterator[types.Type]:
+    """The alternatives of a type, and the items of its lists."""
+    if isinstance(form, types.UnionType):
+        for each in form.types:
+            yield from inner_forms(each)
+    elif isinstance(form, types.VarTupleType):
+        yield from inner_forms(form.item_type)
+    elif not isinstance(form, types.NoneType):
+        yield form
+
+
+def children(form: types.Type) -> dict[str, types.Type]:
+    fields = {}
+    for each in inner_forms(form):
+        if isinstance(each, types.StructType) and not each.array_like:
+            fields |= {field.name: field.type for field in each.fields}
+        elif isinstance(each, types.DictType) and not isinstance(each.value_type, types.AnyType):
+            fields["*"] = each.value_type
+    return fields
+
+
+def leaves(form: types.Type, prefix: str = "") -> Iterator[str]:
+    for name, child in children(form).items():
+        if name == "*" or not children(child):
+            yield prefix + name
+        yield from leaves(child, f"{prefix}{name}.")
+
+
+def entries(*treatments: type) -> list[tuple[str, str]]:
+    return [(kind, path) for kind, table in TABLES.items() for path in table if isinstance(table[path], treatments)]
+
+
+def test_every_field_of_the_last_release_is_in_a_table() -> None:
+    assert len(UPSTREAM) > 200
+    assert [(kind, path) for kind, path in UPSTREAM if not is_covered(kind, path)] == []
+
+
+@pytest.mark.parametrize("kind", FORMS)
+def test_the_parser_and_the_table_know_the_same_fields(kind: str) -> None:
+    parsed = set(leaves(FORMS[kind]))
+    assert {path for path in parsed if not is_covered(kind, path)} == set()
+    assert {path for owner, path in entries(Implemented) if owner == kind} - parsed == set()
+
+
+# Implemented fields are kept.
+
+REQUIRED: dict[str, Any] = {
+    "container": {"docker": {"image": "i"}},
+    "docker": {"image": "i"},
+    "parameters": {"key": "k", "value": "v"},
+    "fetch": {"uri": "u"},
+    "artifacts": {"uri": "u"},
+    "persistent": {"size": 1},
+    "exec": {"command": {}},
+    "endpoints": {"name": "e"},
+    "volumeMounts": {"name": "v", "mountPath": "m"},
+    "constraints": {"fieldName": "f", "operator": "UNIQUE"},
+    "ports": {"name": "p"},
+    "app volumes": {"containerPath": "c"},
+    "pod volumes": {"name": "v"},
+    "pod http": {"endpoint": "e"},
+    "pod tcp": {"endpoint": "e"},
+}
+"""What an object must contain, by its name."""
+CONTEXT: dict[str, Any] = {
+    "container.portMappings": {"networks": [{"mode": "container/bridge"}]},
+    "container.docker.portMappings": {"networks": [{"mode": "container/bridge"}]},
+    "ipAddress": {"container": {"type": "MESOS"}},
+    "healthChecks.command": {"healthChecks": [{"protocol": "COMMAND"}]},
+}
+"""Fields without which these have no meaning."""
+VALUES: dict[str, tuple[Any, Any]] = {
+    "id": ("/other", "/other"),
+    "dependencies": (["/b"], ["/b"]),
+    "constraints": ([["rack", "LIKE", "r"]],) * 2,
+    "container.volumes.persistent.constraints": ([["path", "LIKE", "r"]],) * 2,
+    "volumes.persistent.constraints": ([["path", "LIKE", "r"]],) * 2,
+    "container.docker.network": ("BRIDGE", "container/bridge"),
+    "uris": (["u"], [{"uri": "u", "extract": False, "executable": False, "cache": False}]),
+    "secrets.*": ({"source": "s"},) * 2,
+    "ports": ([7], [{"port": 7, "protocol": "tcp"}]),
+}
+"""Values that do not follow from the type, as they are sent and as they are shown."""
+
+
+def samples(form: types.Type) -> list[Any]:
+    """Values of a type, of which at least one is not the default."""
+    if isinstance(form, types.UnionType):
+        return [value for each in form.types for value in samples(each)]
+    if isinstance(form, types.VarTupleType):
+        return [[value] for value in samples(form.item_type)]
+    if isinstance(form, types.LiteralType):
+        return list(form.values)
+    known = {types.BoolType: [True, False], types.IntType: [7], types.FloatType: [0.75], types.StrType: ["other"]}
+    return known.get(type(form), [])
+
+
+def is_list(form: types.Type) -> bool:
+    return any(isinstance(each, types.VarTupleType) for each in getattr(form, "types", (form,)))
+
+
+def with_field(kind: str, path: str, value: Any) -> dict[str, Any]:
+    context = next((fields for prefix, fields in CONTEXT.items() if path.startswith(f"{prefix}.")), {})
+    place = definition = copy.deepcopy({**MINIMAL[kind], **context})
+    form: types.Type = FORMS[kind]
+    *above, last = path.split(".")
+    for name in above:
+        form = children(form).get(name, types.AnyType())
+        start = copy.deepcopy(REQUIRED.get(f"{kind} {name}", REQUIRED.get(name, {})))
+        place = place.setdefault(name, [start] if is_list(form) else start)
+        place = place[0] if isinstance(place, list) else place
+    place[last] = value
+    return definition
+
+
+def value_at(definition: Any, path: str) -> Any:
+    for name in path.split("."):
+        definition = (definition[0] if isinstance(definition, list) else definition)[name]
+    return definition
+
+
+@pytest.mark.parametrize("kind", ["app", "pod"])
+def test_every_implemented_field_is_shown_as_it_was_sent(kind: str) -> None:
+    for path in (path for owner, path in entries(Implemented) if owner == kind and path != "version"):
+        form: types.Type = FORMS[kind]
+        for name in path.split("."):
+            form = children(form)[name]
+        pairs = [VALUES[path]] if path in VALUES else [(value, value) for value in samples(form)]
+        assert pairs, path
+        for sent, expected in pairs:
+            raw = with_field(kind, path, sent)
+            assert (refusals(kind, raw, Setup()), list(unknown_fields(kind, raw))) == ([], []), path
+            shown = app_json(parse_app(raw)) if kind == "app" else pod_json(parse_pod(raw))
+            if (path, sent) != ("healthChecks.ipProtocol", "IPv4"):  # Marathon 1.5 does not show this default
+                assert value_at(shown, TABLES[kind][path].becomes or path) == expected, path
+
+
+# The others are refused by name.
+
+
+def admitted(kind: str, raw: dict[str, Any], setup: Setup = Setup(), old: Any = None) -> Any:  # noqa: B008 - frozen
+    return admit(kind, raw, lambda: parse_app(raw) if kind == "app" else parse_pod(raw), setup, old)
+
+
+def refused_paths(kind: str, raw: dict[str, Any], *more: Any) -> list[str]:
+    with pytest.raises(ValidationError) as raised:
+        admitted(kind, raw, *more)
+    return [violation.path for violation in raised.value.violations]
+
+
+@pytest.mark.parametrize(("kind", "path"), entries(RefusedField))
+def test_a_refused_field_is_named_unless_it_is_empty(kind: str, path: str) -> None:
+    (violation,) = refusals(kind, with_field(kind, path, {"any": "thing"}), Setup())
+    assert violation.path.replace("(0)", "").replace("(*)", "/*") == "/" + path.replace(".", "/")
+    assert "; " in violation.message, "it says what to do instead"
+    for empty in (None, False, [], {}, {"seccomp": {"unconfined": False}}):
+        assert refusals(kind, with_field(kind, path, empty), Setup()) == []
+
+
+@pytest.mark.parametrize("kind", ["app", "pod"])
+def test_a_role_is_accepted_only_if_it_changes_nothing(kind: str) -> None:
+    for role in ("web", "*"):
+        assert admitted(kind, {**MINIMAL[kind], "role": role}, Setup(role="web")) == admitted(kind, MINIMAL[kind])
+    assert refused_paths(kind, {**MINIMAL[kind], "role": "prod"}, Setup(role="web")) == ["/role"]
+
+
+def test_a_csi_volume_is_refused_by_name_although_it_cannot_be_read() -> None:
+    volume = {"containerPath": "d", "external": {"provider": "csi", "options": {"capability": {"accessType": "mount"}}}}
+    raw = {**MINIMAL["app"], "cpus": "much", "container": {"volumes": [volume]}}
+    assert refused_paths("app", raw) == ["/container/volumes(0)/external", "/cpus"]
+
+
+def with_volume(path: str) -> dict[str, Any]:
+    volume = {"containerPath": path, "mode": "RW", "persistent": {"size": 1}}
+    return {"container": {"type": "MESOS", "volumes": [volume]}}
+
+
+def with_mount(path: str) -> dict[str, Any]:
+    container = {**MINIMAL["pod"]["containers"][0], "volumeMounts": [{"name": "v", "mountPath": path}]}
+    return {"volumes": [{"name": "v"}], "containers": [container]}
+
+
+IMAGE = {"type": "MESOS", "docker": {"image": "i"}}
+IMPOSSIBLE = [
+    ("app", {"id": "/celery/tasks"}, "/id"),
+    ("app", {"acceptedResourceRoles": ["slave_public"]}, "/acceptedResourceRoles"),
+    ("app", {"env": {"A=B": "c"}}, "/env(A=B)"),
+    ("app", {"env": {"A": "\0"}}, "/env(A)"),
+    ("app", {"env": {"A": "x" * 2**17}}, "/env(A)"),
+    ("pod", {"environment": {"A=B": "c"}}, "/environment(A=B)"),
+    ("app", {"cmd": "echo \0"}, "/cmd"),
+    ("app", {"cmd": "é" * 2**16}, "/cmd"),
+    ("app", {"cmd": None, "args": ["echo", "x" * 2**17]}, "/args(1)"),
+    ("app", {"user": "a\0"}, "/user"),
+    ("app", {"labels": {"a": "\0"}}, "/labels(a)"),
+    ("app", {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "\0"}}]}, "/healthChecks(0)/command/value"),
+    ("app", with_volume("a\0"), "/container/volumes(0)/containerPath"),
+    ("app", with_volume("stdout"), "/container/volumes(0)/containerPath"),
+    ("pod", with_mount("a\0"), "/containers(0)/volumeMounts(0)/mountPath"),
+    ("pod", with_mount("stderr"), "/containers(0)/volumeMounts(0)/mountPath"),
+    (
+        "app",
+        {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "x"}}, {"protocol": "MESOS_TCP"}]},
+        "/healthChecks",
+    ),
+]
+ONLY_ON_APACHE_MESOS = [
+    ("app", {"networks": [{"mode": "container/bridge"}]}, "/networks"),
+    ("app", {"container": IMAGE, "networks": [{"name": "a"}, {"name": "b"}]}, "/networks"),
+    ("app", {"container": {**IMAGE, "docker": {"image": "i", "privileged": True}}}, "/container/docker/privileged"),
+    ("app", {"container": {"appc": {"image": "i"}}}, "/container/appc"),
+    ("pod", {"networks": [{"name": "a"}]}, "/networks"),
+    ("pod", {"containers": [{"name": "c", "image": {"kind": "DOCKER", "id": "i"}}]}, "/containers(0)/image"),
+]
+
+
+@pytest.mark.parametrize(("kind", "fields", "path"), IMPOSSIBLE + ONLY_ON_APACHE_MESOS, ids=lambda each: str(each)[:30])
+def test_what_cannot_run_is_refused_unless_it_is_already_stored(kind: str, fields: Any, path: str) -> None:
+    raw = {**MINIMAL[kind], **fields}
+    assert refused_paths(kind, raw) == [path]
+    stored = parse_app(raw) if kind == "app" else parse_pod(raw)
+    assert admitted(kind, {**raw, "labels": {"a": "b"}}, Setup(), stored).labels == {"a": "b"}
+
+
+@pytest.mark.parametrize(("kind", "fields", "path"), ONLY_ON_APACHE_MESOS)
+def test_apache_mesos_keeps_its_images_and_networks(kind: str, fields: Any, path: str) -> None:
+    assert admitted(kind, {**MINIMAL[kind], **fields}, Setup(apache_mesos=True)).id == MINIMAL[kind]["id"]
+
+
+@pytest.mark.parametrize(
+    ("fields", "path"),
+    [
+        ({"mem": 64, "resourceLimits": {"mem": 63}}, "/resourceLimits/mem"),
+        ({"mem": 0, "resourceLimits": {"mem": "unlimited"}}, "/resourceLimits/mem"),
+        ({"resourceLimits": {"cpus": 1e300}}, "/resourceLimits/cpus"),
+        ({"check": {"tcp": {"port": 0}}}, "/check/tcp/port"),
+        ({"check": {"http": {"port": 80, "portIndex": 1}}}, "/check/http/port"),
+    ],
+)
+def test_limits_and_ports_of_checks_are_validated(fields: Any, path: str) -> None:
+    assert refused_paths("app", {**MINIMAL["app"], **fields}) == [path]
+
+
+# The manual.
+
+HEAD = """# Fields and flags of Marathon
+
+<!-- Generated from mesosctl/marathon_model/field_table.py and mesosctl/runtime/flags/marathon.py. CONTRIBUTING.md says how. -->
+
+Each field that an app, a pod or a group has in Marathon 1.5 to 1.11 is implemented, read-only, ignored for the reason given, or refused
+with status 422. Paths pass through lists, and `*` is a name that you choose.
+
+- A refused field is accepted if it is empty or `false`.
+- A stored definition keeps what it has, so it can still be scaled, restarted and rolled back.
+- Over HTTP, an unknown field is ignored as in Marathon, and named in a `Warning` header and in the log. `mesosctl app` refuses a
+  misspelt field, and warns of any other unknown one. Names that begin with `_`, `#`, `/` or `$` are comments.
+
+These values are refused too, because their tasks could not run as defined:
+
+- An app's id that ends with `/restart`, `/tasks` or `/versions`.
+- `acceptedResourceRoles` with neither `*` nor Marathon's role.
+- A variable with `=` in its name, with a NUL, or of 128 KiB or more.
+- A command or an argument of 128 KiB or more, and a NUL in one, in a label's value, a user, an image, or the path of a file.
+- A volume at `stdout` or `stderr` of the sandbox.
+- More than one health check of the protocols `COMMAND` and `MESOS_*`.
+- Except on Apache Mesos: a network other than the host's for a pod or for an app without an image, and `privileged`, `gpus` or several
+  networks for an image of the type `MESOS`.
+"""
+
+
+def row(*cells: str) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def code(names: Any, prefix: str = "") -> str:
+    return ", ".join(f"`{prefix}{name}`" for name in names)
+
+
+def sentence(text: str) -> str:
+    return f"{text[0].upper()}{text[1:]}."
+
+
+def field_rows(kind: str) -> Iterator[str]:
+    plain: dict[str, list[str]] = {}
+    others: dict[tuple[str, str], list[str]] = {}
+    for path, treatment in sorted(TABLES[kind].items()):
+        match treatment:
+            case Implemented("", ""):
+                above, _, name = path.removesuffix(".*").rpartition(".")
+                plain.setdefault(above, []).append(name)
+                continue
+            case Implemented(note, becomes):
+                older = f"An older form of `{becomes.removesuffix('.*').rpartition('.')[0] or becomes}`. " * bool(
+                    becomes
+                )
+                cells = "implemented", f"{older}{note}".strip()
+            case ReadOnly():
+                cells = "read-only", "Ignored in a definition."
+            case Ignored(reason):
+                cells = "ignored", reason
+            case RefusedField(message, works):
+                cells = "refused", sentence(message) + " Implemented on Apache Mesos." * works
+            case OwnRole():
+                cells = "refused", "Accepted if it is Marathon's `--mesos_role`, or `*`."
+        others.setdefault(cells, []).append(path)
+    yield from (row("field", "treatment", "note"), row("---", "---", "---"))
+    order = ("refused", "ignored", "read-only", "implemented")
+    for cells in sorted(others, key=lambda cells: order.index(cells[0])):
+        yield row(code(others[cells]), *cells)
+    for above, names in sorted(plain.items()):
+        yield row(f"in `{above}`: {code(names)}" if above else code(names), "implemented", "")
+
+
+def flag_rows() -> Iterator[str]:
+    names: dict[tuple[bool, str], list[str]] = {}
+    values = {
+        f"{flag} {value}": each for flag, all in MarathonFlags.ACCEPTED_VALUES.items() for value, each in all.items()
+    }
+    for name, ignored in sorted({**MarathonFlags.ACCEPTED, **values}.items()):
+        names.setdefault((ignored.is_harmless, ignored.reason), []).append(name)
+    yield from (row("flag", "treatment", "reason"), row("---", "---", "---"))
+    for (is_harmless, reason), flags in sorted(names.items()):
+        yield row(code(flags, "--"), "harmless" if is_harmless else "not supported", sentence(reason))
+
+
+def test_the_manual_has_the_tables() -> None:
+    lines = [HEAD]
+    for kind in TABLES:
+        lines += [f"## {kind.capitalize()}s", "", *field_rows(kind), ""]
+    lines += [
+        "## Flags",
+        "",
+        "`bin/start --help` lists the implemented flags. Marathon also starts with those below, which have no effect, and names them in its",
+        "log. `mesosctl validate` and `check` warn of the ones that are not supported.",
+        "",
+        *flag_rows(),
+    ]
+    assert_same("\n".join(lines) + "\n", ROOT / "docs/fields.md")

@@ -1,0 +1,183 @@
+"""The runner's rule about apps and jobs, before and after an operation."""
+
+import copy
+import dataclasses
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from mesosctl.clients.residents import Residents
+from mesosctl.engine.limit import parse
+from mesosctl.errors import MesosctlError
+from mesosctl.inventory.load import load_inventory
+from mesosctl.marathon_model.answers.residents import Resident
+from mesosctl.model.state import ClusterState
+from mesosctl.operations import secure
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.dependents import after
+from mesosctl.operations.runner import perform
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.security import vault
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.fake_workload import APPS, FakeWorkload
+
+
+@pytest.fixture
+def workload(cli, monkeypatch):  # noqa: F811
+    return FakeWorkload(monkeypatch)
+
+
+class Change(Operation):
+    """Does something to the apps, as a side effect of a change."""
+
+    action = "change"
+
+    def __init__(self, effect=None, impact=None, lost=()):
+        self._effect, self._impact, self._lost = effect, impact or Impact(), lost
+
+    def lost(self):
+        return self._lost
+
+    def plan(self, context):
+        return Plan()
+
+    def impact(self, plan, context):
+        return self._impact
+
+    def apply(self, plan, context):
+        if self._effect:
+            context.changing("something")
+            self._effect()
+        return Outcome()
+
+
+def run(operation, accepted=()):
+    """Returns the warnings."""
+    cluster = load_inventory(Path("inventory.yaml"))
+    context = Context(cluster=cluster, limit=parse((), cluster, ()), accepted=accepted)
+    context.events.warn = (warnings := []).append
+    perform(operation, context, yes=True)
+    return warnings
+
+
+def test_a_run_without_changes_asks_marathon_once(workload):
+    assert run(Change()) == []
+    assert (workload.questions, workload.now) == (1, 0)
+
+
+def test_a_harmless_change_asks_twice_and_does_not_wait(workload):
+    assert run(Change(lambda: None)) == []
+    assert (workload.questions, workload.now) == (2, 0)
+
+
+def test_an_operation_fails_if_an_app_has_stopped(workload):
+    with pytest.raises(MesosctlError) as caught:
+        run(Change(lambda: workload.stop("/db")))
+    assert caught.value.what.splitlines()[1:] == ["  - /db: 0 of 1 instance ready: no agent offers resources"]
+    assert (caught.value.exit_code, workload.now) == (1, after.SETTLE_SECONDS)
+
+
+def test_an_app_has_time_to_return(workload):
+    def restore(question):
+        if question == 4:
+            workload.apps["/db"] = copy.deepcopy(APPS[2])
+
+    workload.on_question = restore
+    run(Change(lambda: workload.stop("/db")))
+    assert workload.questions == 4
+
+
+def test_an_app_that_keeps_crashing_does_not_count_as_running(workload):
+    loop = {"status": "failing", "message": "crashed 3 times", "failing": {"crashes": 3}}
+    with pytest.raises(MesosctlError, match="/db: crashed 3 times"):
+        run(Change(lambda: workload.apps["/db"]["diagnosis"].update(loop)))
+
+
+def test_an_operation_fails_if_a_url_is_no_longer_served(workload):
+    url = workload.apps["/web"]["diagnosis"]["urls"][0]
+    with pytest.raises(MesosctlError, match=r"/web: https://shop\.apps\.example/: why"):
+        run(Change(lambda: url.update(state="not-served", message="why")))
+
+
+def test_an_ingress_that_does_not_report_is_a_warning(workload):
+    url = workload.apps["/web"]["diagnosis"]["urls"][0]
+    waiting, warning = run(Change(lambda: url.update(state="unknown", message="it does not report")))
+    assert "Waiting up to" in waiting
+    assert "cannot tell whether these are still served" in warning
+
+
+def test_an_operation_fails_if_marathon_does_not_come_back(workload):
+    with pytest.raises(MesosctlError, match="Marathon does not answer"):
+        run(Change(lambda: setattr(workload, "is_answering", False)))
+
+
+def test_an_operation_continues_if_marathon_cannot_be_asked_beforehand(workload):
+    workload.is_answering = False
+    assert run(Change(lambda: None)) == ["note: Marathon does not answer, so its apps will not be checked afterwards"]
+    assert workload.now == 0
+
+
+def test_an_app_that_was_broken_before_does_not_count(workload):
+    workload.stop("/db")
+    assert run(Change(lambda: None)) == []
+
+
+@pytest.mark.parametrize("change", [{"instances": 0}, {"versionInfo": {"lastConfigChangeAt": "later"}}])
+def test_an_app_that_somebody_has_changed_meanwhile_does_not_count(change, workload):
+    assert run(Change(lambda: (workload.stop("/db"), workload.apps["/db"].update(change)))) == []
+
+
+def test_an_app_that_was_destroyed_meanwhile_is_mentioned(workload):
+    assert run(Change(lambda: workload.apps.pop("/db"))) == ["note: Marathon no longer has /db"]
+
+
+def test_an_app_that_the_plan_names_may_stop(workload):
+    assert run(Change(lambda: workload.stop("/db"), Impact(interrupted=["/db"]))) == []
+
+
+@pytest.mark.parametrize("agent", ["lost", "unreachable", "stopped", "accepted"])
+def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
+    host = workload.hosts["a1"]
+    host.is_up = agent != "unreachable"
+    if agent == "stopped":
+        host.facts = dataclasses.replace(host.facts, running=frozenset())
+    operation = Change(lambda: workload.stop("/db"), lost=["a1"] if agent == "lost" else [])
+    assert run(operation, ["agent-work-dir"] if agent == "accepted" else []) == []
+
+
+def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):  # noqa: F811
+    lacks = ["limits", "ingress_policy", "moves"]
+    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
+    monkeypatch.setattr(upgrade, "former", lambda run: former)
+    held = Resident(id="db.1", app="/db", incarnation=1, stopped=True, held_for="a restore")
+    monkeypatch.setattr(Residents, "list", lambda residents: [held])
+    workload.edit("{domains:", "{private_ports: true, strict_paths: true, domains:")
+    workload.apps["/web"]["labels"]["HAPROXY_0_BACKEND_PROTOCOL"] = "grpc"
+    workload.apps["/plain"]["user"] = "999:999"
+    workload.apps["/api"]["versionInfo"]["neverRoot"] = True
+    lines = cli("rollback -n", 2).err.splitlines()
+    assert [line.partition(":")[0] for line in lines] == [
+        "the previous version lacks ingress.private_ports",
+        "the previous version lacks ingress.strict_paths",
+        *("/web", "/plain", "/api", "/db"),
+    ]
+
+
+def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):  # noqa: F811
+    monkeypatch.setattr(secure, "_give_data", Mock())
+    monkeypatch.setattr(secure, "_bootstrap", Mock())
+    state = ClusterState(load_inventory(Path("inventory.yaml")).state_dir)
+    [old] = vault.read(state).generations
+
+    paused = cli("secure --rotate --pause -y")
+    assert "will reject the new certificates of these: /web" in paused.err
+    assert paused.out.endswith("Next: mesosctl secure --rotate --accept lost-authority\n")
+    in_use, new = vault.read(state).generations
+    assert in_use == old
+    assert state.authorities.read_text() == old.authority.certificate + new.authority.certificate
+
+    assert "[lost-authority]" in cli("secure --rotate -y", 4).err
+    cli("secure --rotate -y --accept lost-authority")
+    assert vault.read(state).generations == (new,)

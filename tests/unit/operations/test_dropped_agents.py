@@ -1,0 +1,68 @@
+"""What `bootstrap` does with an agent that the masters know, and that was deleted from the inventory."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
+from mesosctl.errors import MesosctlError
+from mesosctl.operations import agent_logins
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.fake_hosts import FakeHosts
+
+ADDRESS = "192.0.2.99"
+NOTE = f"The inventory has no agent at {ADDRESS}"
+
+
+def agent(name, *, connected=True):
+    return Agent(id=name, hostname=name, endpoint=f"{ADDRESS}:5051", deactivated=False, state="", connected=connected)
+
+
+@pytest.fixture
+def mesosctl(cli):  # noqa: F811
+    return cli
+
+
+@pytest.fixture
+def hosts(mesosctl, monkeypatch):
+    return FakeHosts(monkeypatch)
+
+
+@pytest.fixture
+def master(hosts, monkeypatch):
+    """It has a task on a1, which is in the inventory, and one on a9, which is not."""
+    leader = Mock()
+    leader.agents.return_value = [agent("a1"), agent("a9")]
+    leader.tasks.return_value = [Mock(id="web.1", agent_id="a1"), Mock(id="db.1", agent_id="a9")]
+    monkeypatch.setattr(ClusterApis, "master", lambda apis: leader)
+    monkeypatch.setattr(agent_logins, "dropped_agents", lambda context: [ADDRESS])
+    return leader
+
+
+@pytest.mark.parametrize("line", ["plan", "bootstrap --yes"])
+def test_an_agent_with_tasks_is_not_cut_off(line, mesosctl, hosts, master):
+    said = mesosctl(line, 4).err
+    assert "outside the cluster: db.1 [agent-removed]" in said
+    assert "mesosctl remove a9" in said
+    assert "web.1" not in said
+    assert hosts.written == []
+
+
+def test_the_operator_can_cut_it_off(mesosctl, master):
+    assert NOTE in mesosctl("bootstrap --yes --accept agent-removed").out
+
+
+def test_an_empty_agent_is_dropped_with_a_note(mesosctl, master):
+    master.tasks.return_value.pop()
+    assert NOTE in mesosctl("bootstrap --yes").out
+
+
+def test_a_dead_agent_is_dropped_with_a_note(mesosctl, master):
+    master.agents.return_value = [agent("a9", connected=False)]
+    assert NOTE in mesosctl("bootstrap --yes").out
+
+
+def test_silent_masters_can_still_be_repaired(mesosctl, master):
+    master.agents.side_effect = MesosctlError("no master leads")
+    assert NOTE in mesosctl("bootstrap --yes").out

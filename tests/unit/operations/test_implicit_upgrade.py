@@ -1,0 +1,114 @@
+"""A `bootstrap` that changes the version keeps a rollback and uses a canary, and refuses nothing for that."""
+
+import dataclasses
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+import yaml
+
+from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.inspection import status
+from mesosctl.operations.upgrade import steps
+from mesosctl.tasks.status import HostStatus
+from mesosctl.tasks.zookeeper.package import HOME
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.fake_hosts import FakeHosts
+
+KEPT = "backup of the current version"
+SERVERS = ("m1", "m2", "m3")
+
+
+@pytest.fixture
+def former(monkeypatch):
+    former = Mock(return_value=steps.Former(releases={}, zookeepers={}, packages={}, obstacles=[]))
+    monkeypatch.setattr(steps, "former", former)
+    return former
+
+
+@pytest.fixture
+def hosts(cli, former, monkeypatch):  # noqa: F811
+    """A cluster with ZooKeeper 3.8.4 whose inventory names 3.9.3."""
+    hosts = FakeHosts(monkeypatch)
+    monkeypatch.setattr("mesosctl.distribution.tarball.ensure", Mock())
+    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[HostStatus(host=host.name) for host in run.hosts]))
+    monkeypatch.setattr(steps, "beyond_versions", Mock(return_value=[]))
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.refusals", lambda *_, **__: [])
+    declare("3.8.4", "a")
+    cli("bootstrap -y")
+    for name in SERVERS:
+        has(hosts[name], releases=frozenset({(HOME, "a" * 64)}), running=frozenset({"zookeeper"}))
+    declare("3.9.3", "b")
+    hosts.written.clear()
+    return hosts
+
+
+@pytest.fixture
+def mesosctl(cli, hosts):  # noqa: F811
+    return cli
+
+
+def has(host, **facts):
+    host.facts = dataclasses.replace(host.facts, **facts)
+
+
+def declare(version, digit, **more):
+    document = yaml.safe_load(Path("inventory.yaml").read_text())
+    document["zookeeper"] = {"tarball": {"location": f"https://example.org/zk-{version}.tar.gz", "sha256": digit * 64}}
+    Path("inventory.yaml").write_text(yaml.safe_dump(document | more))
+
+
+def test_the_canary_has_the_new_version_before_another_host_is_touched(mesosctl, hosts):
+    screen = mesosctl("bootstrap -y").out
+    assert "→ 3.9.3" in screen
+    assert "Canary: m1." in screen
+    others_begin = next(step for step, name in enumerate(hosts.written) if name != "m1")
+    assert others_begin > 5
+    assert all(KEPT in hosts[name].resources for name in SERVERS)
+    assert hosts.locked == []
+
+
+def test_the_plan_says_so_too(mesosctl, hosts):
+    assert "Canary: m1." in mesosctl("plan", 2).out
+    assert hosts.written == []
+
+
+def test_without_another_version_nothing_is_kept(mesosctl, hosts):
+    declare("3.8.4", "a")
+    assert "version" not in mesosctl("bootstrap -y").out
+    assert not any(KEPT in host.resources for host in hosts.values())
+
+
+def another_port(hosts):
+    has(hosts["m1"], mesos=MesosFacts(master=Configured(flags={"port": "5055"})))
+
+
+@pytest.mark.parametrize(
+    ("change", "options", "code", "reason"),
+    [
+        (lambda hosts: None, "--no-canary", 0, "--no-canary is given"),
+        (lambda hosts: None, "--limit packages", 0, "--limit selects stages"),
+        (lambda hosts: declare("3.9.3", "b", secure=True), "", 0, "passwords or TLS"),
+        (another_port, "", 0, "ports"),
+        (lambda hosts: steps.beyond_versions.return_value.append("m4 joins"), "", 0, "roles, members"),
+        (lambda hosts: setattr(hosts["m3"], "is_up", False), "", 1, "a server cannot be reached"),
+    ],
+)
+def test_where_a_canary_cannot_work_the_rollback_is_still_kept(change, options, code, reason, mesosctl, hosts):
+    change(hosts)
+    [line] = [line for line in mesosctl(f"bootstrap -y {options}", code).out.splitlines() if "anary" in line]
+    assert line.startswith("No canary: ")
+    assert reason in line
+    assert {KEPT, f"archive {HOME}"} <= hosts["m2"].resources.keys()
+
+
+@pytest.mark.parametrize(("implicit", "code"), [(SERVERS, 0), ((), 4)])
+def test_only_an_upgrade_that_somebody_asked_for_has_to_be_finalized(
+    implicit, code, mesosctl, hosts, former, monkeypatch
+):
+    releases = dict.fromkeys(SERVERS, "")
+    former.return_value = dataclasses.replace(former(), releases=releases, complete=SERVERS, implicit=implicit)
+    upgraded = [HostStatus(host=name, former_version="0.1.0") for name in SERVERS]
+    monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=upgraded))
+    assert "can no longer be rolled back" in mesosctl("plan", 2).out
+    mesosctl("upgrade -y", code)

@@ -1,0 +1,79 @@
+"""What `proxy set`, `proxy test` and `bootstrap` make of the proxy's answer, on fake hosts."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection import proxy_trial
+from mesosctl.operations import workflow
+from mesosctl.report import HostFailure
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.fake_hosts import FakeHosts
+
+
+class FakeProxy:
+    def __init__(self):
+        self.answer = "503"
+        self.asked_by = []
+
+    def ask(self, run, stage, body, *, hosts):
+        self.asked_by += [host.name for host in hosts]
+        answer = PrintedValues("-")
+        answer.line(f"- trial 0 {self.answer}")
+        return {host.name: answer for host in hosts}
+
+
+@pytest.fixture
+def hosts(monkeypatch):
+    return FakeHosts(monkeypatch)
+
+
+@pytest.fixture
+def proxy(cli, hosts, monkeypatch):  # noqa: F811
+    with Path("inventory.yaml").open("a") as inventory:
+        inventory.write("proxy: {http: 'http://proxy:3128', username: anna, password: 'env:PHRASE'}\n")
+    fake = FakeProxy()
+    monkeypatch.setattr(proxy_trial, "ask", fake.ask)
+    return fake
+
+
+def test_a_refused_login_is_tried_once_and_written_only_if_accepted(cli, hosts, proxy):  # noqa: F811
+    proxy.answer = "407 Basic"
+    assert "mesosctl proxy set --accept proxy-login" in cli("proxy set -y", 4).err
+    assert (len(proxy.asked_by), hosts.written, hosts.locked) == (1, [], [])
+    assert "refused the login of anna" in cli("proxy set -y --accept proxy-login").err
+    assert set(hosts.written) == set(hosts)
+
+
+@pytest.mark.parametrize(("answer", "warning"), [("error refused", "cannot be reached"), ("403", "forbids")])
+def test_other_answers_are_warnings(cli, hosts, proxy, answer, warning):  # noqa: F811
+    proxy.answer = answer
+    assert cli("proxy set -y").err.count(warning) == 1
+    assert set(proxy.asked_by) == set(hosts.written) == set(hosts)
+
+
+def test_only_a_change_needs_confirmation(cli, hosts, proxy):  # noqa: F811
+    cli("proxy set", 64)
+    assert hosts.written == []
+    cli("proxy set -y")
+    assert "nothing to change" in cli("proxy set").out
+
+
+@pytest.mark.parametrize(("answer", "result", "code"), [("503", "accepted", 0), ("401", "login-refused", 1)])
+def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):  # noqa: F811
+    proxy.answer = answer
+    trials = json.loads(cli("proxy test -o json", code).out)["trials"]
+    assert {trial["result"] for of_host in trials.values() for trial in of_host} == {result}
+
+
+@pytest.mark.parametrize(("answer", "is_blamed"), [("407 Basic", True), ("503", False)])
+def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch, answer, is_blamed):  # noqa: F811
+    def fail(run, *_, **__):
+        run.fail(run.hosts[0], "packages", HostFailure(cause="package-download", message="401 Unauthorized"))
+
+    monkeypatch.setattr(workflow, "execute", fail)
+    proxy.answer = answer
+    printed = cli("bootstrap -y", 1)
+    assert ("the proxy refused the login" in printed.out + printed.err) is is_blamed

@@ -1,0 +1,312 @@
+"""The rules that the runner gives every operation, on fake hosts."""
+
+import dataclasses
+import json
+from pathlib import Path
+from unittest.mock import Mock
+
+import pytest
+
+from mesosctl.cli import root
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent
+from mesosctl.engine.limit import parse
+from mesosctl.engine.lock import LocalLock
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.inventory.load import load_inventory
+from mesosctl.model.state import ClusterState
+from mesosctl.operations import replace, secure, workflow
+from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.apps.drain_plan import Moves
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.runner import perform
+from mesosctl.resources.program import APPLY
+from mesosctl.security import vault
+from mesosctl.tasks import safety_checks
+from mesosctl.tasks.refusal import Refusal
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.cli.test_dry_run import commands
+from tests.unit.fake_hosts import FakeHosts
+
+GUARDED = [
+    "bootstrap -y",
+    "secure -y",
+    "secure --rotate -y",
+    "remove a1 -y",
+    "remove a1 --force -y",
+    "replace a1 a2=192.0.2.9 -y",
+    "replace a1 a2=192.0.2.9 --force -y",
+    "upgrade -y",
+]
+OPERATIONS = [
+    *GUARDED,
+    *("start-cluster", "stop-cluster -y", "restart zookeeper -y", "proxy unset -y", "selinux set -y"),
+    *("keys push", "keys rotate", "keys revoke -y", "drain a1 -y", "undrain a1", "rollback -y"),
+    *("upgrade --finalize -y", "reset --yes-really demo", "patch -y", "reboot -y"),
+]
+DANGER = Refusal(id="danger", where="m1", what="data would be lost", fix="do not")
+
+
+@pytest.fixture
+def master():
+    agent = Agent("S1", "a1", "", True, "DRAINED")
+    return Mock(**{"agent.return_value": agent, "find.return_value": agent, "strangers.return_value": []})
+
+
+@pytest.fixture
+def hosts(cli, master, monkeypatch):  # noqa: F811
+    monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
+    monkeypatch.setattr(Drain, "_read", lambda _: {})
+    monkeypatch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
+    monkeypatch.setattr(Drain, "_plan", lambda *_: Moves(master.agent(), (), ()))
+    monkeypatch.setattr(replace, "scan", lambda *_: [])
+    monkeypatch.setattr(secure, "_give_data", Mock())
+    monkeypatch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
+    return FakeHosts(monkeypatch)
+
+
+@pytest.fixture
+def mesosctl(cli, hosts):  # noqa: F811
+    return cli
+
+
+def cluster():
+    return load_inventory(Path("inventory.yaml"))
+
+
+def prepare(line):
+    """Give a rotation its passwords."""
+    if "--rotate" in line:
+        Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+        vault.keep(cluster())
+
+
+def control_machine():
+    """Every file of the control machine, except the records that an operation has been tried."""
+    state = ClusterState(cluster().state_dir)
+    files = (path for path in Path.cwd().rglob("*") if path.is_file() and path not in (state.audit, state.lock))
+    return {path: path.read_bytes() for path in files}
+
+
+def changes_through(master):
+    return [name for name, *_ in master.method_calls if name not in ("agent", "find", "strangers")]
+
+
+def audit(mesosctl):
+    return json.loads(mesosctl("audit -o json").out)
+
+
+@pytest.mark.parametrize("line", OPERATIONS)
+@pytest.mark.parametrize("holder", ["this machine", "another machine"])
+def test_an_operation_that_finds_the_cluster_locked_changes_nothing(line, holder, mesosctl, hosts, master):
+    prepare(line)
+    before, theirs = control_machine(), ["a1" if "drain" in line else "m2"] * (holder == "another machine")
+    held = LocalLock(cluster(), "other", "bootstrap") if not theirs else None
+    for name in theirs:
+        hosts[name].lock = "other"
+    mesosctl(line, 4)
+    assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], theirs)
+    if held:
+        held.release()
+
+
+@pytest.mark.parametrize("line", GUARDED)
+def test_an_operation_that_a_safety_check_refuses_changes_nothing(line, mesosctl, hosts, master, monkeypatch):
+    prepare(line)
+    before = control_machine()
+    monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: [DANGER])
+    assert "[danger]" in mesosctl(line, 4).err
+    assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], [])
+
+
+@pytest.mark.parametrize("line", ["bootstrap", "secure", "remove a1", "reset", "stop-cluster", "keys revoke"])
+def test_an_operation_that_is_declined_changes_nothing(line, mesosctl, hosts, master, monkeypatch):
+    if line == "reset":
+        mesosctl("bootstrap -y")
+        hosts.written.clear()
+    mesosctl("hosts trust")
+    before = control_machine()
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: False)
+    monkeypatch.setattr("click.prompt", lambda question, **_: "another cluster")
+    mesosctl(line, 4)
+    assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], [])
+
+
+def test_hosts_stay_locked_between_the_runs_of_an_operation(mesosctl, hosts, monkeypatch):
+    prepare("--rotate")
+    locks = []
+    monkeypatch.setattr(secure, "_give_data", lambda cluster: locks.append({host.lock for host in hosts.values()}))
+    mesosctl("secure --rotate -y")
+    [record] = audit(mesosctl)
+    assert locks == [{record["run"]}] * 3
+    assert (record["result"], hosts.locked) == ("ok", [])
+
+
+def test_an_operation_that_has_lost_a_lock_stops_on_all_hosts(mesosctl, hosts, monkeypatch):
+    def unlock_one(cluster):
+        hosts["m1"].lock = ""
+        hosts.written.clear()
+
+    prepare("--rotate")
+    monkeypatch.setattr(secure, "_give_data", unlock_one)
+    done = mesosctl("secure --rotate -y --parallel 1", 1)
+    assert "lost its lock" in done.out + done.err
+    assert (hosts.written, hosts.locked) == ([], [])
+
+
+def test_unlock_shows_asks_releases_and_is_audited(mesosctl, hosts, monkeypatch):
+    hosts["m1"].lock = hosts["m2"].lock = "other"
+    assert "are locked by eve@elsewhere for upgrade since " in mesosctl("unlock -n", 2).out
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: False)
+    mesosctl("unlock", 4)
+    assert hosts.locked == ["m1", "m2"]
+    document = json.loads(mesosctl("unlock -y -o json").out)
+    assert (document["locks"][0]["hosts"], document["released"], hosts.locked) == (["m1", "m2"], ["m1", "m2"], [])
+    assert {"lock of eve@elsewhere (run other)": ["m1", "m2"]} in [record["changes"] for record in audit(mesosctl)]
+    assert mesosctl("unlock").out == "no host is locked\n"
+
+
+def test_unlock_releases_the_hosts_that_it_reaches(mesosctl, hosts):
+    hosts["m1"].lock = hosts["m2"].lock = "other"
+    hosts["m2"].is_up = False
+    assert "m2: unreachable" in mesosctl("unlock -y", 1).err
+    assert hosts.locked == ["m2"]
+
+
+def test_a_run_without_a_question_gathers_the_facts_once(mesosctl, hosts):
+    mesosctl("bootstrap -y")
+    assert sorted(hosts.gathered) == sorted(host.name for host in cluster().hosts)
+
+
+def test_the_facts_are_gathered_again_after_a_question(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr("sys.stdin.isatty", lambda: True)
+    monkeypatch.setattr("click.confirm", lambda question: not hosts.gathered.clear())
+    mesosctl("bootstrap")
+    assert sorted(hosts.gathered) == sorted(host.name for host in cluster().hosts)
+
+
+def test_servers_outside_of_the_limit_are_surveyed_but_not_locked(mesosctl, hosts):
+    hosts["m1"].lock = "other"
+    mesosctl("bootstrap -y --limit a1")
+    assert (set(hosts.gathered), set(hosts.written)) == ({"m1", "m2", "m3", "a1"}, {"a1"})
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        pytest.param(line, marks=pytest.mark.slow if line.startswith(("secure --rotate", "replace")) else ())
+        for line in (*GUARDED, "keys rotate")
+        if line != "upgrade -y"
+    ],
+)
+def test_an_operation_that_is_interrupted_at_any_step_is_finished_by_running_it_again(line, mesosctl, hosts, tmp_path):
+    prepare(line)
+    original = control_machine()
+
+    def start_over():
+        for path in control_machine().keys() - original.keys():
+            path.unlink()
+        for path, content in original.items():
+            path.write_bytes(content)
+        hosts.clear()
+        hosts.written.clear()
+
+    def state():
+        stored = vault.read(ClusterState(cluster().state_dir))
+        secrets = stored and (len(stored.generations), stored.rotating)
+        return Path("inventory.yaml").read_text(), secrets, {name: set(host.resources) for name, host in hosts.items()}
+
+    mesosctl(f"{line} --parallel 1")
+    finished, first_of_a_stage = state(), [step for step, host in enumerate(hosts.written) if host == "m1"]
+    for step in first_of_a_stage:
+        start_over()
+        hosts.interrupt_at = step
+        mesosctl(f"{line} --parallel 1", 130)
+        assert hosts.locked == [], step
+        mesosctl(line)
+        assert state() == finished, step
+    assert len(first_of_a_stage) > 1
+
+
+@pytest.mark.parametrize("line", ["secure -y", "secure --rotate -y"])
+def test_passwords_are_not_changed_while_a_host_is_down(line, mesosctl, hosts):
+    prepare(line)
+    before, hosts["a1"].is_up = control_machine(), False
+    assert "a1 cannot be reached; nothing was changed" in mesosctl(line, 1).err
+    assert (control_machine(), hosts.written) == (before, [])
+
+
+def test_an_upgrade_does_not_begin_if_a_restart_would_cost_the_quorum(mesosctl, hosts):
+    hosts["m1"].facts = dataclasses.replace(hosts["m1"].facts, running=frozenset({"zookeeper"}))
+    hosts["m3"].is_up = False
+    assert "m3: cannot be reached, so a restart of zookeeper" in mesosctl("upgrade -y", 4).err
+    assert hosts.written == []
+
+
+@pytest.mark.parametrize("line", ["remove m2 --force -n", "replace m3 m4=192.0.2.9 --force -y"])
+def test_no_host_leaves_a_cluster_without_a_quorum(line, mesosctl, hosts):
+    before = control_machine()
+    hosts["m2"].is_up = hosts["m3"].is_up = False
+    assert "[no-quorum]" in mesosctl(line, 4).err
+    assert (control_machine(), hosts.written) == (before, [])
+
+
+def test_a_partial_reset_does_not_delete_the_apps_of_the_other_hosts(mesosctl, hosts):
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=MesosFacts(tasks=("web.1",)))
+    line = "reset --data --limit zookeeper --yes-really demo"
+    assert "[last-server]" in mesosctl(line, 4).err
+    assert hosts.written == []
+    mesosctl(f"{line} --accept last-server")
+
+
+class Scripted(Operation):
+    action = "scripted"
+
+    def __init__(self, planning=lambda context: None, applying=lambda context: None):
+        self.planning, self.applying = planning, applying
+
+    def plan(self, context):
+        self.planning(context)
+        return Plan()
+
+    def apply(self, plan, context):
+        self.applying(context)
+        return Outcome()
+
+
+def bootstrap(context):
+    context.execute(workflow.steps_for(context.limit), APPLY)
+
+
+@pytest.fixture
+def context(hosts):
+    return Context(cluster=cluster(), limit=parse((), cluster(), ()))
+
+
+@pytest.mark.parametrize(
+    "write", [bootstrap, lambda context: context.write_inventory(Path("inventory.yaml").read_bytes())]
+)
+def test_a_plan_cannot_write(write, context, hosts):
+    with pytest.raises(RuntimeError, match="tried to change something"):
+        perform(Scripted(planning=write), context, yes=True)
+    assert (hosts.written, hosts.locked) == ([], [])
+
+
+def test_a_refusal_after_a_change_is_a_failure(context):
+    with pytest.raises(MesosctlError, match="stopped before the next step") as caught:
+        perform(Scripted(applying=lambda context: (bootstrap(context), refuse([DANGER]))), context, yes=True)
+    assert not isinstance(caught.value, RefusedError)
+    assert "nothing was changed" not in str(caught.value)
+
+
+def test_commands_that_reach_hosts_share_their_options():
+    options = {name: {word for each in command.params for word in each.opts} for name, command in commands(root)}
+    for name in {line.partition(" -")[0].removesuffix(" a1").removesuffix(" zookeeper") for line in OPERATIONS}:
+        name = name.partition(" a1")[0]
+        assert {"-k", "-K", "--parallel", "--step-timeout", "--output"} <= options[name], name
+    assert {"-k", "-K", "--parallel", "--step-timeout", "--timeout"} <= options["restore"]

@@ -1,0 +1,127 @@
+"""Upgrades: which hosts go first, when one has failed, and what is refused."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.cli.output import versions
+from mesosctl.errors import RefusedError
+from mesosctl.facts import assumed
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.upgrade.canary import with_canaries
+from mesosctl.operations.upgrade.steps import (
+    Former,
+    canaries,
+    meant_to_run,
+    not_working,
+    refuse_unfinalized,
+    refuse_upgrade,
+)
+from mesosctl.report import HostReport, Report, Result, StageResult, Status
+from mesosctl.tasks.mesos.agent import AgentState
+from mesosctl.tasks.status import HostStatus, ServiceState
+from mesosctl.tasks.zookeeper.component import ZooKeeperMember
+
+ALL = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.MARATHON, Role.AGENT})
+SERVICES = frozenset({"zookeeper", "mesos-master", "mesos-agent", "marathon"})
+DECLARED = Cluster(name="c", hosts=(), path=Path("inventory.yaml"), state_dir=Path("state"))
+
+
+def host(name: str, roles: frozenset[Role] = ALL) -> Host:
+    return Host(name=name, address="10.0.0.1", roles=roles, zookeeper_id=1 if Role.ZOOKEEPER in roles else None)
+
+
+def first(hosts: list[Host], *, leader: str = "", begun: str = "") -> list[str]:
+    found = {
+        each.name: HostStatus(
+            host=each.name,
+            standings={Role.ZOOKEEPER: ZooKeeperMember(mode="leader" if each.name == leader else "follower")},
+            former_version="0.1.0" if each.name == begun else "",
+        )
+        for each in hosts
+    }
+    return [each.name for each in canaries(hosts, found)]
+
+
+def test_one_host_with_all_roles_goes_first_and_does_not_lead() -> None:
+    assert first([host("h1"), host("h2"), host("h3")], leader="h1") == ["h2"]
+    assert first([host("h1")], leader="h1") == ["h1"]
+
+
+def test_an_interrupted_upgrade_continues_where_it_began() -> None:
+    assert first([host("h1"), host("h2"), host("h3")], leader="h3", begun="h3") == ["h3"]
+
+
+def test_every_role_is_tried_before_the_other_hosts_follow() -> None:
+    masters = [host(f"m{number}", ALL - {Role.AGENT}) for number in (1, 2, 3)]
+    agents = [host(f"a{number}", frozenset({Role.AGENT})) for number in range(100)]
+    assert first([*agents, *masters], leader="m1") == ["m2", "a0"]
+
+
+def agent(state: str, *, registered: bool) -> HostStatus:
+    services = (ServiceState(name="mesos-agent", state=state),)
+    return HostStatus(host="h1", services=services, standings={Role.AGENT: AgentState(registered)})
+
+
+def test_a_service_has_to_do_what_it_did_before() -> None:
+    works, idle, exits = (
+        agent("active", registered=True),
+        agent("active", registered=False),
+        agent("activating", registered=False),
+    )
+    assert not not_working(works, works)
+    assert not_working(works, idle) == not_working(works, exits) == ["mesos-agent"]
+    assert not_working(works, HostStatus(host="h1")) == ["mesos-agent"], "the host does not respond"
+    assert not not_working(idle, exits), "it did not work before either"
+
+
+def test_a_rollback_starts_what_keeps_exiting_and_not_what_was_stopped() -> None:
+    assert meant_to_run([agent("activating", registered=False)]) == {"h1": {"mesos-agent"}}
+    assert meant_to_run([agent("inactive", registered=False)]) == {"h1": frozenset()}
+
+
+def test_an_upgrade_adds_no_services() -> None:
+    declared = Cluster(name="c", hosts=(host("h1"),), path=Path("inventory.yaml"), state_dir=Path("state"))
+    facts = replace(assumed("debian"), enabled=SERVICES)
+    refuse_upgrade(declared, {"h1": facts})
+    with pytest.raises(RefusedError, match="h1: marathon not installed yet"):
+        refuse_upgrade(declared, {"h1": replace(facts, enabled=SERVICES - {"marathon"})})
+
+
+def test_an_upgrade_continues_but_another_one_has_to_wait() -> None:
+    kept = Former(releases={"h1": "0.1.0", "h2": "0.1.0"}, zookeepers={}, packages={}, obstacles=(), complete=["h1"])
+    refuse_unfinalized(kept, {"h2"})
+    with pytest.raises(RefusedError, match="mesosctl rollback"):
+        refuse_unfinalized(kept, {"h1", "h2"})
+    with pytest.raises(RefusedError, match=r"--finalize\. Then"):
+        refuse_unfinalized(replace(kept, obstacles=["different TLS settings"]), {"h2"})
+
+
+def test_the_summary_counts_the_changes_of_the_first_host() -> None:
+    def report(**statuses: Status) -> Report:
+        found = Report(run_id="r", cluster="c", action="upgrade", seconds=1)
+        for name, each in statuses.items():
+            stage = StageResult(stage="s", results=[Result(resource="r", status=each)])
+            found.hosts[name] = HostReport(host=name, stages=[stage])
+        return found
+
+    whole = with_canaries(report(h1=Status.CHANGED, h2=Status.OK), report(h2=Status.CHANGED))
+    assert (whole.count(Status.CHANGED), whole.seconds) == (2, 2)
+
+
+def test_status_names_the_versions_of_zookeeper() -> None:
+    hosts = [
+        HostStatus(host=name, standings={Role.ZOOKEEPER: ZooKeeperMember(mode="follower", version=version)})
+        for name, version in (("h1", "3.8.0"), ("h2", "3.9.2"))
+    ]
+    assert list(versions.present(DECLARED, hosts)) == ["Version of ZooKeeper: 3.8.0 on h1; 3.9.2 on h2"]
+
+
+def test_status_does_not_pass_off_the_bundled_runtimes_version_as_one_of_apache_mesos() -> None:
+    hosts = [HostStatus(host="h1", version="0.3.0", release="0.3.0-1f0c33e9")]
+    assert list(versions.present(DECLARED, hosts)) == ["Version of Mesos: bundled runtime 0.3.0 (Mesos 1.x API)"]
+    hosts = [HostStatus(host="h1", version="1.11.0")]
+    assert list(versions.present(replace(DECLARED, distribution="preinstalled"), hosts)) == ["Version of Mesos: 1.11.0"]

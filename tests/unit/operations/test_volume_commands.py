@@ -1,0 +1,140 @@
+"""What `mesosctl volume` decides, and what other commands list before they delete, for given reports of agents."""
+
+import dataclasses
+import json
+from unittest.mock import Mock
+
+import pytest
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.trash import Holdings, StoredVolume, Trash
+from mesosctl.clients.volumes import Task
+from mesosctl.errors import MesosctlError
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.transport.http import HttpServer
+from tests.unit.app_server import serving
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.operations.test_runner import cluster, hosts, master, mesosctl  # noqa: F401
+
+pytestmark = pytest.mark.usefixtures("hosts")
+WORK_DIR = "/var/lib/mesos/agent"
+UUID = "c7357586-8a90-4769-ab5c-96adb30d5f5c"
+
+
+def live(app="/db", name="data", number=1, **fields):
+    id = f"{app[1:]}#{name}#{UUID[:-1]}{number}"
+    volume = StoredVolume("a1", app, id, f"{WORK_DIR}/volumes/roles/r/{id}", name, "r", 64.0, disk=WORK_DIR, empty=True)
+    return dataclasses.replace(volume, **fields)
+
+
+def trashed(entry="e1", **fields):
+    return live(number=0, entry=entry, path=f"{WORK_DIR}/volumes/trash/{entry}", since=1.0, expires=2.0, **fields)
+
+
+@pytest.fixture
+def agents(monkeypatch):
+    trash = Mock()
+    monkeypatch.setattr(ClusterApis, "trash", lambda apis: trash)
+    return trash
+
+
+def report(agents, *volumes, tasks=(), silent=False):
+    trash, others = (tuple(each for each in volumes if bool(each.entry) is state) for state in (True, False))
+    agents.holdings.return_value = [Holdings("a1", tasks, others, trash, retention=60)]
+    agents.holdings.return_value += [Holdings("a2", error=MesosctlError("no answer"))] * silent
+
+
+def changes(agents):
+    calls = ((name, arguments) for name, arguments, _ in agents.method_calls if name != "holdings")
+    return [(name, entry.entry, *(getattr(each, "id", each) for each in rest)) for name, (entry, *rest) in calls]
+
+
+@pytest.mark.parametrize(
+    ("words", "volumes", "change"),
+    [
+        ("/db", [], ("claim", "e1", "db#data#")),
+        ("e1 --to shop/db", [live()], ("claim", "e1", "shop_db#data#")),
+        ("db --next", [live(host="a2")], ("claim", "e1", "db#data#")),
+        ("db", [live(name="logs"), live(), live(number=2, host="a2")], ("restore", "e1", live().id)),
+        ("db --replace", [live(empty=False)], ("restore", "e1", live().id)),
+        ("e1 --to /copy", [live(), live("/copy", "files")], ("restore", "e1", live("/copy", "files").id)),
+        (f"e1 --to {live(number=2).id}", [live(), live(number=2)], ("restore", "e1", live(number=2).id)),
+    ],
+)
+def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):  # noqa: F811
+    report(agents, trashed(), *volumes)
+    mesosctl(f"volume restore {words} -n", 2)
+    assert not changes(agents)
+    mesosctl(f"volume restore {words} -y")
+    assert changes(agents) == [change]
+
+
+@pytest.mark.parametrize(
+    ("words", "volumes", "advice"),
+    [
+        ("db", [live(empty=False)], "--replace"),
+        ("db --replace", [live(used_by=("db.1",))], "app scale /db 0"),
+        ("db", [live(host="a2")], '["hostname", "IS", "a1"]'),
+        ("db", [live(disk="/disks/b")], "on another disk"),
+        ("db", [live(), live(number=2)], f"--to '{live(number=2).id}'"),
+        ("db", [trashed("e2")], "e2 (data on a1)"),
+        (f"e1 --to {live().id}", [], "no agent has a volume"),
+    ],
+)
+def test_a_restore_that_is_unsafe_or_ambiguous_is_refused(mesosctl, agents, words, volumes, advice):  # noqa: F811
+    report(agents, trashed(), *volumes)
+    assert advice in mesosctl(f"volume restore {words} -y", 4).err
+    assert not changes(agents)
+
+
+def test_a_purge_takes_only_what_it_names(mesosctl, agents):  # noqa: F811
+    report(agents, live(), trashed(), trashed("e2"), trashed("e3", app="/other"))
+    mesosctl("volume purge -y", 64)
+    mesosctl("volume purge e3 nothing -y", 1)
+    mesosctl("volume purge db e1 -y")
+    assert changes(agents) == [("purge", "e1"), ("purge", "e2")]
+
+
+def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):  # noqa: F811
+    report(agents, trashed(), silent=True)
+    document = json.loads(mesosctl("volume list -o json", 1).out)
+    assert (len(document["volumes"]), document["silent_agents"]) == (1, [{"host": "a2", "error": "no answer"}])
+    for words in ("purge --all", "purge db", "restore db"):
+        mesosctl(f"volume {words} -y", 1)
+    mesosctl("volume purge e1 -y")
+    assert changes(agents) == [("purge", "e1")]
+
+
+DELETING = ["reset --data --yes-really demo", "remove a1 -y", "replace a1 a2=192.0.2.9 -n"]
+
+
+@pytest.mark.parametrize("line", DELETING)
+def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, agents, line):  # noqa: F811
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
+    tasks = (Task("a1", "/unknown", "unknown.1", "marathon", "f"),)
+    report(agents, live(), trashed(), live("/big", path="/disks/b"), tasks=tasks)
+    screen = mesosctl(line, 2 if line.endswith("-n") else 0).out
+    assert "/unknown: 1 task on a1 will be killed" in screen
+    assert f"/db: volume data on a1 will be deleted\n    {live().path}" in screen
+    assert "/db: trashed volume e1 on a1 will be deleted" in screen
+    assert "/big: volume data on a1 will stay on its disk" in screen
+
+
+@pytest.mark.parametrize(("options", "deletes"), [("--data", True), ("", False)])
+def test_the_work_dir_of_a_stopped_agent_is_listed(mesosctl, hosts, agents, options, deletes):  # noqa: F811
+    on_disk = MesosFacts(tasks=(f"db.{UUID}",), volume_paths=(live().path,), trash_paths=(trashed().path,))
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=on_disk)
+    screen = mesosctl(f"reset {options} --yes-really demo").out
+    assert "/db: 1 task on a1 will be killed" in screen
+    assert [each.path in screen for each in (live(), trashed())] == [deletes, deletes]
+    assert not agents.method_calls
+
+
+def test_an_agent_without_a_trash_still_reports_its_volumes():
+    disk = {"name": "disk", "scalar": {"value": 64}, "disk": {"persistence": {"id": live().id}}}
+    state = {"reserved_resources_full": {"r": [disk]}}
+    with serving(lambda _, path, __: (200, state) if path == "/state" else (404, b"")) as agent:
+        trash = Trash(cluster(), lambda url: HttpServer(agent.url))
+        [below], [beside] = trash.holdings_below(["/"]), trash.holdings_below(["/d"])
+    assert ([each.path for each in below.volumes], below.retention, below.error) == ([live().path], 0, None)
+    assert not beside.volumes

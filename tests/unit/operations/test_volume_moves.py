@@ -1,0 +1,225 @@
+"""`remove` and `replace` move volumes with their instances, and lose nothing wherever they are interrupted."""
+
+import dataclasses
+import json
+from contextlib import suppress
+from pathlib import Path
+
+import pytest
+
+from mesosctl.clients.errors import NotFound
+from mesosctl.clients.workloads import Replica
+from mesosctl.engine.limit import Limit
+from mesosctl.errors import MesosctlError
+from mesosctl.operations import volume_moves
+from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.context import Context, Ledger
+from mesosctl.transport import TransportError
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.marathon.test_marathon_residency import database
+from tests.unit.moving_cluster import Fault, Killed, MovingCluster
+from tests.unit.operations.test_runner import cluster, hosts, master, mesosctl  # noqa: F401
+
+INVENTORY = """\
+name: demo
+hosts:
+  m1: {address: 192.0.2.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
+  a1: {address: 192.0.2.11, roles: [agent]}
+  a2: {address: 192.0.2.12, roles: [agent]}
+  a3: {address: 192.0.2.13, roles: [agent]}
+"""
+CHECKED = {"healthChecks": [{"protocol": "COMMAND", "command": {"value": "true"}, "maxConsecutiveFailures": 0}]}
+TWO_VOLUMES = {
+    "type": "MESOS",
+    "volumes": [{"containerPath": path, "mode": "RW", "persistent": {"size": 64}} for path in ("data", "log")],
+}
+POD = {
+    "id": "/pod",
+    "volumes": [{"name": "data", "persistent": {"size": 64}}],
+    "containers": [
+        {
+            "name": "main",
+            "exec": {"command": {"shell": "run"}},
+            "resources": {"cpus": 1, "mem": 128},
+            "volumeMounts": [{"name": "data", "mountPath": "data"}],
+        }
+    ],
+}
+
+
+@pytest.fixture
+def world(mesosctl, hosts, monkeypatch):  # noqa: F811
+    Path("inventory.yaml").write_text(INVENTORY)
+    hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
+    return MovingCluster(monkeypatch)
+
+
+def evacuate(loaded, timeout=30):
+    context = Context(cluster=loaded, limit=Limit(hosts=loaded.hosts, stages=None), ledger=Ledger(writable=True))
+    host = loaded.host("a1")
+    with context.apis() as apis:
+        plan = volume_moves.plan_moves(context, host, apis.trash().holdings([host]))
+    assert not plan.losses
+    volume_moves.move_volumes(context, host, plan, timeout)
+
+
+def assert_moved(world, instances):
+    """The same instances have all their rows elsewhere, and no other volume is left."""
+    world.sleep(2)
+    present = world.site.marathon.instances()
+    assert {instance.id for instance in present} == {instance.id for instance in instances}
+    assert [(instance.hold, instance.move, instance.spare) for instance in present] == [(None,) * 3] * len(present)
+    assert world.volumes("a1") == []
+    assert world.rows == {
+        volume.id: list(range(world.written[instance.id]))
+        for instance in present
+        for volume in instance.reservation.volumes
+    }
+    assert len(world.tasks) == sum(not instance.suspended for instance in instances)
+
+
+def app_with_two_volumes(world):
+    world.deploy(database(container=TWO_VOLUMES, **CHECKED))
+
+
+def suspended_instance_and_pod(world):
+    world.deploy(database(), POD)
+    world.deploy({"id": "/db", "instances": 0})
+
+
+AFTERMATHS = {
+    "ctrl-c": (Fault.CTRL_C, lambda world: world.sleep(2)),
+    "kill": (Fault.KILL, lambda world: None),
+    "kill, and the hold expires": (Fault.KILL, lambda world: (world.site.clock.advance(61), world.sleep(2))),
+    "kill, and an election": (Fault.KILL, lambda world: (world.elect(), world.sleep(2))),
+    "election": (Fault.ELECTION, lambda world: None),
+}
+
+
+@pytest.mark.parametrize("aftermath", AFTERMATHS)
+@pytest.mark.parametrize(
+    "deploy", [app_with_two_volumes, pytest.param(suspended_instance_and_pod, marks=pytest.mark.slow)]
+)
+def test_a_move_that_is_interrupted_at_any_step_loses_nothing(world, monkeypatch, deploy, aftermath):
+    loaded, (fault, afterwards) = cluster(), AFTERMATHS[aftermath]
+    deploy(world)
+    evacuate(loaded)
+    assert world.steps >= 20
+    for step in range(1, world.steps + 1):
+        world = MovingCluster(monkeypatch)
+        deploy(world)
+        instances, world.fault = world.site.marathon.instances(), (step, fault)
+        with suppress(KeyboardInterrupt, Killed):
+            evacuate(loaded)
+        assert world.fault is None
+        world.is_killed = False
+        afterwards(world)
+        if aftermath in ("ctrl-c", "kill, and the hold expires"):
+            assert len(world.tasks) == 1, f"the app stays down after step {step}"
+        if fault is not Fault.ELECTION:
+            evacuate(loaded)
+        assert_moved(world, instances)
+
+
+def test_instances_move_one_at_a_time(world):
+    world.deploy(database(instances=3, **CHECKED))
+    instances, running, copy = world.site.marathon.instances(), [], world.copy
+    world.copy = lambda *arguments: (running.append(len(world.tasks)), copy(*arguments))
+    evacuate(cluster())
+    assert running == [2, 2, 2]
+    assert_moved(world, instances)
+
+
+def test_a_copy_during_which_the_hold_expired_is_never_used(world):
+    world.deploy(database(**CHECKED))
+    instances, copy = world.site.marathon.instances(), world.copy
+    world.copy = lambda *arguments: (copy(*arguments), world.site.clock.advance(61), world.sleep(2))
+    with pytest.raises(MesosctlError, match="has been started again"):
+        evacuate(cluster())
+    world.copy = copy
+    evacuate(cluster())
+    assert_moved(world, instances)
+
+
+def test_the_original_stays_while_the_app_is_unhealthy_and_is_not_copied_again(mesosctl, world):  # noqa: F811
+    world.deploy(database(**CHECKED))
+    instances, world.is_healthy = world.site.marathon.instances(), False
+    assert "the original has been kept" in mesosctl("remove a1 -y --timeout 10", 1).err
+    assert (len(world.volumes("a1")), cluster().has_host("a1")) == (1, True)
+    world.is_healthy, world.copy = True, None
+    assert "/db: volume data on a1 has been copied to a2" in mesosctl("remove a1 -y").out
+    assert_moved(world, instances)
+
+
+def test_a_failed_copy_leaves_the_app_running_where_it_was(mesosctl, world):  # noqa: F811
+    def fail(*_):
+        raise MesosctlError("the disk is full")
+
+    world.deploy(database())
+    world.copy = fail
+    mesosctl("remove a1 -y", 1)
+    world.sleep(2)
+    assert [task.volumes for task in world.tasks.values()] == [world.volumes("a1")] == [list(world.rows)]
+
+
+def test_an_agent_that_does_not_reserve_is_passed_over_and_none_at_all_deletes_nothing(mesosctl, world):  # noqa: F811
+    world.deploy(database())
+    instances, tasks, world.offering = world.site.marathon.instances(), set(world.tasks), ["a1"]
+    assert "no other agent has room for /db" in mesosctl("remove a1 -y --timeout 5", 1).err
+    assert set(world.tasks) == tasks
+    world.offering = ["a1", "a3"]
+    assert "/db: moved with its data, and running on a3" in mesosctl("remove a1 -y").out
+    assert_moved(world, instances)
+
+
+def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):  # noqa: F811
+    huge = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 6000}}]}
+    world.deploy(database(), database(id="/pinned", constraints=[["hostname", "IS", "a1"]]))
+    world.deploy(database(id="/huge", container=huge))
+    for host in ("a2", "a3"):
+        world.deploy(database(id=f"/idle-{host}", container=huge), on=host)
+        world.deploy({"id": f"/idle-{host}", "instances": 0})
+    screen = mesosctl("remove a1 -n", 2).out
+    assert "/db: volume data on a1 will move to a2" in screen
+    assert "/db: volume data on a1 will be deleted" not in screen
+    assert "/pinned: its volume on a1 cannot move, because no other agent meets its constraints: hostname IS" in screen
+    assert "/huge: its volume on a1 cannot move, because no other agent has enough free disk" in screen
+    assert "mesosctl volume export" in screen
+    document = json.loads(mesosctl("replace a1 a4=192.0.2.14 -n -o json", 2).out)
+    assert [(move["app"], move["to"]) for move in document["moved_volumes"]] == [("/db", "a4"), ("/huge", "a4")]
+    assert [(loss["app"], loss["cause"]) for loss in document["lost_volumes"]] == [("/pinned", "pinned")]
+
+
+@pytest.mark.parametrize("option", ["--force", "--delete-volumes"])
+def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, world, option):  # noqa: F811
+    world.deploy(database(), database(id="/idle"))
+    world.deploy({"id": "/idle", "instances": 0})
+    world.agents.pop("a1")
+    world.offering.remove("a1")
+    assert "its agent is not responding" in mesosctl("remove a1 -y", 4).err
+    assert "/db: its volume on a1 will be given up" in mesosctl(f"remove a1 {option} -y").out
+    world.deploy({"id": "/idle", "instances": 1}, on="a2")
+    assert sorted(volume for task in world.tasks.values() for volume in task.volumes) == sorted(world.volumes("a2"))
+    assert len(world.tasks) == 2
+
+
+def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # noqa: F811
+    def refuse(*_):
+        raise TransportError("refused", "connection refused", host="m1")
+
+    world.deploy(database())
+    world.marathon.request = refuse
+    assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
+
+
+def test_an_earlier_marathon_loses_the_volume_as_announced_and_does_not_wait(mesosctl, world, monkeypatch):  # noqa: F811
+    def unknown_route(*_):
+        raise NotFound("URI not found")
+
+    world.deploy(database())
+    replicas = (Replica("db.1", "agent-a1", "a1", ready=True), Replica("db.2", "agent-a2", "a2", ready=True))
+    workload = dataclasses.replace(Drain._read(None)["/db"], replicas=replicas)
+    monkeypatch.setattr(Drain, "_read", lambda drain: {"/db": workload})
+    world.marathon.request = unknown_route
+    assert "cannot move, because this Marathon cannot move volumes" in mesosctl("remove a1 -y").out
+    assert world.wiped == ["db.1"]

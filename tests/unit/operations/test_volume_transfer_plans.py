@@ -1,0 +1,96 @@
+"""Which volume `volume export` and `import` choose, and when they refuse, for given reports of agents and Marathon."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.marathon_model.answers.residents import Resident, SiteVolume, VolumeSite
+from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
+from tests.unit.operations.test_runner import hosts, master, mesosctl  # noqa: F401
+from tests.unit.operations.test_volume_commands import agents, live, report, trashed  # noqa: F401
+from tests.unit.operations.test_volume_file import plain_tar
+
+pytestmark = pytest.mark.usefixtures("hosts")
+IN_USE = live(used_by=("db.1",))
+
+
+def site(volume):
+    return VolumeSite(volume.host, "S1", (SiteVolume(volume.container_path, volume.id),))
+
+
+def instance(volume, **fields):
+    return Resident(id="db.1", app=volume.app, incarnation=1, stopped=False, site=site(volume), **fields)
+
+
+@pytest.fixture
+def marathon(monkeypatch):
+    """Its instances. Without any it is of a release that cannot hold them."""
+    instances = []
+
+    def listed(_):
+        if not instances:
+            raise ResidentsUnsupported("this Marathon cannot stop a single instance", fix="mesosctl upgrade")
+        return instances
+
+    monkeypatch.setattr(Residents, "list", listed)
+    return instances
+
+
+@pytest.mark.parametrize(
+    ("words", "chosen"),
+    [("db --volume /var/log", live(name="var-log")), (live(number=2).id, live(number=2)), ("e1", trashed())],
+)
+def test_an_export_finds_its_volume(mesosctl, agents, marathon, words, chosen):  # noqa: F811
+    report(agents, live(), live(name="var-log"), live(number=2), trashed())
+    (volume,) = json.loads(mesosctl(f"volume export {words} db.tar -n -o json", 2).out)["volumes"]
+    assert volume["path"] == chosen.path
+    assert not Path("db.tar").exists()
+
+
+@pytest.mark.parametrize(
+    ("words", "volumes", "advice"),
+    [
+        ("db db.tar", [live(), live(number=2)], live(number=2).id),
+        ("db db.tar --volume logs", [live()], "has no volume logs"),
+        ("web db.tar", [live()], "no agent has a volume of web"),
+        ("db db.tar", [IN_USE], "app scale /db 0\n  or add --no-stop"),
+        ("db inventory.yaml", [live()], "is not a tar file"),
+        ("db nowhere/db.tar", [live()], "the folder does not exist"),
+    ],
+)
+def test_an_unsafe_or_ambiguous_export_is_refused(mesosctl, agents, marathon, words, volumes, advice):  # noqa: F811
+    report(agents, *volumes)
+    assert advice in mesosctl(f"volume export {words} -y", 4).err
+
+
+def test_an_export_asks_before_it_stops_an_app(mesosctl, agents, marathon):  # noqa: F811
+    report(agents, IN_USE)
+    marathon.append(instance(IN_USE))
+    assert "will be stopped" in mesosctl("volume export db db.tar", 64).out
+    assert not json.loads(mesosctl("volume export db db.tar --no-stop -n -o json", 2).out)["consistent"]
+
+
+def test_the_other_end_of_a_move_is_never_exported(mesosctl, agents, marathon):  # noqa: F811
+    report(agents, live(number=2), IN_USE)
+    marathon.append(instance(IN_USE, spare=site(live(number=2))))
+    assert json.loads(mesosctl("volume export db db.tar -n -o json", 2).out)["volumes"][0]["id"] == IN_USE.id
+
+
+def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mesosctl, agents, marathon):  # noqa: F811
+    report(agents, IN_USE)
+    marathon.append(instance(IN_USE))
+    Path("db.tar").write_bytes(plain_tar()[: 2**20])
+    assert "truncated" in mesosctl("volume import db db.tar -y", 4).err
+    marathon[0] = instance(IN_USE, held_for="backup")
+    assert "held stopped for backup" in mesosctl("volume import db db.tar -y", 4).err
+
+
+def test_the_list_marks_a_volume_that_is_larger_than_its_size(mesosctl, agents):  # noqa: F811
+    report(agents, live(used_bytes=64 * 2**20), live(number=2, used_bytes=2**30))
+    done = mesosctl("volume list")
+    assert ["!" in row for row in done.out.splitlines()] == [False, False, True]
+    assert "larger than its size" in done.err
+    listed = json.loads(mesosctl("volume list -o json").out)["volumes"]
+    assert [volume["over_size"] for volume in listed] == [False, True]

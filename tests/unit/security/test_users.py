@@ -1,0 +1,148 @@
+"""`mesosctl user`, on fake hosts that report the files they were given."""
+
+import io
+import json
+import shutil
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.facts.mesos import Configured, MesosFacts
+from mesosctl.inventory.load import load_inventory
+from mesosctl.logins import parse_logins, verify_password
+from mesosctl.model.users import parse_users
+from mesosctl.resources.types import Service
+from mesosctl.security import vault
+from tests.unit.cli.test_cli_outcome import PHRASE, cli, document  # noqa: F401
+from tests.unit.fake_hosts import FakeHosts
+
+FOLDER = "file /usr/local/etc/mesos"
+STORE = Path("state/demo/users.json")
+pytestmark = pytest.mark.usefixtures("hosts")
+
+
+@pytest.fixture
+def hosts(cli, monkeypatch):  # noqa: F811
+    inventory = Path("inventory.yaml")
+    inventory.write_text(inventory.read_text() + "secure: true\n")
+    vault.keep(load_inventory(inventory))
+    gather = FakeHosts._gather
+
+    def with_users(self, cluster, host, execute, **options):
+        file = self[host.name].resources.get(f"{FOLDER}/users.json")
+        mesos = replace(self[host.name].facts.mesos, users=parse_users(file.content) if file else ())
+        return replace(gather(self, cluster, host, execute, **options), mesos=mesos)
+
+    monkeypatch.setattr(FakeHosts, "_gather", with_users)
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.identity.refusals", lambda *_, **__: [])
+    hosts = FakeHosts(monkeypatch)
+    for name in ("m1", "m2", "m3", "a1"):
+        hosts[name].facts = replace(hosts[name].facts, mesos=MesosFacts(agent=Configured(flags={"logins": "a"})))
+    return hosts
+
+
+@pytest.fixture
+def mesosctl(document):  # noqa: F811
+    return document
+
+
+def people(hosts, name):
+    """The users that a host's programs accept."""
+    files = (
+        each for id, each in hosts[name].resources.items() if id.endswith("-logins.json") and hasattr(each, "content")
+    )
+    logins = [parse_logins(file.content) for file in files]
+    return {name: login for each in logins for name, login in each.items() if name in ("ann", "bob", "ci")}
+
+
+def test_a_user_reaches_every_host_as_a_hash_and_nothing_restarts(mesosctl, hosts):
+    password = mesosctl("user add ci --level deploy --group shop/")["password"]
+    for name, host in hosts.items():
+        login = people(hosts, name)["ci"]
+        assert (login.kind, login.groups, verify_password(password, *login.hashes)) == ("deploy", ("/shop",), True)
+        assert not any(each.notify or isinstance(each, Service) for each in host.resources.values())
+    assert not any(password in path.read_text() for path in Path("state").rglob("*") if path.is_file())
+    assert [each["name"] for each in mesosctl("user list")["users"]] == ["ci"]
+    mesosctl("user remove ci -y")
+    assert not any(people(hosts, name) for name in hosts)
+    assert mesosctl("user list")["users"] == []
+
+
+def test_a_chosen_password_gets_a_slow_hash_and_is_not_shown(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr("sys.stdin", io.StringIO("correct horse battery\n"))
+    assert mesosctl("user add ann --level read --password-stdin")["password"] is None
+    (hashed,) = people(hosts, "m1")["ann"].hashes
+    assert hashed.startswith("pbkdf2-sha256$600000$")
+    assert verify_password("correct horse battery", hashed)
+
+
+@pytest.mark.parametrize(
+    ("line", "code"),
+    [
+        ("add ann --level read", 4),
+        ("add operator --level read", 4),
+        ("add agent@a1 --level admin", 4),
+        ("add a:b --level read", 64),
+        ("add ci --level deploy", 64),
+        ("add ci --level deploy --group /shop/..", 64),
+        ("add ci --level read --group /shop", 64),
+        ("add ci --level read --dry-run", 2),
+        ("remove ann --dry-run", 2),
+        ("remove ci -y", 64),
+    ],
+)
+def test_a_refusal_or_a_dry_run_changes_nothing(mesosctl, hosts, line, code):
+    mesosctl("user add ann --level read")
+    before = STORE.read_text(), list(hosts.written)
+    mesosctl(f"user {line}", code)
+    assert (STORE.read_text(), hosts.written) == before
+
+
+def test_users_are_refused_where_nothing_enforces_them(mesosctl, hosts):
+    hosts["a1"].facts = replace(hosts["a1"].facts, mesos=MesosFacts(agent=Configured()))
+    assert "upgrade" in mesosctl("user add ann --level read", 4)["error"]["fix"]
+    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "distribution: clusterd\n")
+    assert "bundled runtime" in mesosctl("user add ann --level read", 4)["error"]["message"]
+
+
+def test_a_host_that_missed_a_removal_is_named_and_gets_it_later(mesosctl, hosts):
+    mesosctl("user add ann --level admin")
+    hosts["m2"].is_up = False
+    assert mesosctl("user remove ann -y", 1)["missing_on"] == ["m2"]
+    hosts["m2"].is_up = True
+    mesosctl("user add bob --level read")
+    assert [sorted(people(hosts, name)) for name in hosts] == [["bob"]] * 4
+
+
+def test_a_control_machine_with_an_old_list_neither_drops_nor_restores_users(mesosctl, hosts):
+    mesosctl("user add ann --level admin")
+    old = STORE.read_text()
+    mesosctl("user remove ann -y")
+    mesosctl("user add bob --level read")
+    STORE.write_text(old)
+    hosts["a1"].resources.clear()
+    mesosctl("user add ci --level read")
+    assert [sorted(people(hosts, name)) for name in hosts] == [["bob", "ci"]] * 4
+
+
+def test_an_agent_cannot_add_a_user_to_other_hosts(mesosctl, hosts):
+    mesosctl("user add ann --level read")
+    file = hosts["a1"].resources[f"{FOLDER}/users.json"]
+    hosts["a1"].resources[file.id] = replace(file, content=file.content.replace("ann", "bob"))
+    mesosctl("user add ci --level read")
+    assert sorted(people(hosts, "m1")) == ["ann", "ci"]
+
+
+def test_an_import_merges_the_users(mesosctl):
+    mesosctl("user add ann --level admin")
+    mesosctl("user add bob --level read")
+    mesosctl(f"state export old {PHRASE}")
+    mesosctl("user remove ann -y")
+    removed = [each for each in json.loads(STORE.read_text())["users"] if each["name"] == "ann"]
+    STORE.write_text(json.dumps({"users": removed}))
+    mesosctl(f"state import old {PHRASE} -y")
+    assert [each.name for each in parse_users(STORE.read_text()) if each.is_active] == ["bob"]
+    shutil.rmtree("state")
+    mesosctl(f"state import old {PHRASE} -y")
+    assert len(parse_users(STORE.read_text())) == 2
