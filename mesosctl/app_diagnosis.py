@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from mesosctl.frozen import frozen
+from mesosctl.text import without_unprintable
 
 
 @frozen(kw_only=True)
@@ -31,7 +32,7 @@ def app_diagnosis(document: Any) -> AppDiagnosis | None:
         status=str(document["status"]),
         kind=str(document.get("kind", "app")),
         cause=str(document.get("cause", "")),
-        message="".join(filter(str.isprintable, str(document.get("message", "")))),  # tasks write parts of it
+        message=without_unprintable(str(document.get("message", ""))),  # tasks write parts of it
         running=int(counts.get("running", 0)) + int(counts.get("old", 0)),
         desired=int(counts.get("desired", 0)),
         hosts=tuple(details.get("hosts") or filter(None, [details.get("host")])),

@@ -5,11 +5,13 @@ from __future__ import annotations
 import codecs
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
 _SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
 _ZERO_WIDTH = "\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2064\u2066-\u2069\ufeff"
+_TIME_UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
 
 
 class InvisibleCharacter(NamedTuple):
@@ -70,6 +72,38 @@ def printable(text: str) -> str:
     return re.sub(r"[\x00-\x08\x0b-\x1f\x7f-\x9f]", lambda match: f"\\x{ord(match[0]):02x}", plain)
 
 
+def printable_line(text: str) -> str:
+    """The text on one line and at its own length: a control character other than a tab becomes a placeholder."""
+    return "".join(c if c == "\t" or c.isprintable() else "\N{REPLACEMENT CHARACTER}" for c in text)
+
+
+def without_unprintable(text: str) -> str:
+    """The text on one line: control characters, tabs and line breaks are dropped."""
+    return "".join(filter(str.isprintable, text))
+
+
+def quoted_if_unprintable(name: str) -> str:
+    """A name from a host, such as that of a file, with quotes and escapes if it needs them."""
+    return name if name.isprintable() else repr(name)
+
+
+def bracketed(address: str) -> str:
+    """An address in the form that can precede `:port`."""
+    return f"[{address}]" if ":" in address else address
+
+
+def duration(seconds: float, *, tenths: bool = False) -> str:
+    """`3 s`, `1 min 40 s`, `2 h 5 min` or `7 d`: rounded to two units. With `tenths`, less than a minute is `3.2 s`."""
+    seconds = max(seconds, 0)
+    if tenths and round(seconds, 1) < 60:
+        return f"{seconds:.1f} s"
+    for (large_size, large_unit), (small_size, small_unit) in pairwise(_TIME_UNITS):
+        if round(seconds) >= large_size:
+            large, small = divmod(round(seconds / small_size), large_size // small_size)
+            return f"{large} {large_unit} {small} {small_unit}" if small else f"{large} {large_unit}"
+    return f"{round(seconds)} s"
+
+
 def plural(count: int, word: str) -> str:
     """`1 host`, `2 hosts`."""
     return f"{count} {word}{'' if count == 1 else 's'}"
@@ -115,10 +149,7 @@ def _runs(names: Sequence[str]) -> list[str]:
             runs[-1] = (runs[-1][0], name, match[1])
         else:
             runs.append((name, name, ""))
-    found: list[str] = []
-    for first, last, _ in runs:
-        found.append(first if first == last else f"{first}-{last}")
-    return found
+    return [first if first == last else f"{first}-{last}" for first, last, _ in runs]
 
 
 def _follows(before: str, after: str) -> bool:

@@ -8,6 +8,7 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OPERATOR, agent_principal
+from mesosctl.text import bracketed
 from mesosctl.transport.http import Login
 
 
@@ -28,13 +29,12 @@ def masters(cluster: Cluster) -> list[str]:
 
 def url(cluster: Cluster, host: Host, role: Role) -> str:
     """URL of the program that a host runs in a role: master, agent or Marathon."""
-    address = f"[{host.address}]" if ":" in host.address else host.address
     if role is Role.MARATHON:
         port, tls = cluster.marathon.client_port, cluster.marathon.https_only
     else:
         port = cluster.mesos.master.port if role is Role.MASTER else cluster.mesos.agent.port
         tls = bool(cluster.mesos.tls) and not cluster.moving
-    return f"{'https' if tls else 'http'}://{address}:{port}"
+    return f"{'https' if tls else 'http'}://{bracketed(host.address)}:{port}"
 
 
 def authorities(cluster: Cluster | None) -> str:

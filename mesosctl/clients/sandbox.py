@@ -13,6 +13,7 @@ from typing import Any
 
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
+from mesosctl.text import bracketed
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 
@@ -44,8 +45,7 @@ class Agents:
         """The agent that an instance runs on."""
         if instance.agent not in self._urls:
             self._urls |= self._known()
-        host = f"[{instance.host}]" if ":" in instance.host else instance.host
-        url = self._urls.setdefault(instance.agent, f"http://{host}:{self._agent_port}")
+        url = self._urls.setdefault(instance.agent, f"http://{bracketed(instance.host)}:{self._agent_port}")
         if url not in self._servers:
             self._servers[url] = self._connect(url)
         return self._servers[url]

@@ -23,7 +23,7 @@ from mesosctl.marathon_model.answers.status import (
     PodInstanceState,
     PodTermination,
 )
-from mesosctl.text import plural
+from mesosctl.text import bracketed, plural
 
 WORDS = {
     "UnfulfilledRole": "the offers are for other roles",
@@ -108,8 +108,7 @@ class Instance:
 
     @property
     def addresses(self) -> tuple[str, ...]:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return tuple(f"{host}:{port}" for port in self.ports)
+        return tuple(f"{bracketed(self.host)}:{port}" for port in self.ports)
 
 
 @frozen(kw_only=True)

@@ -12,6 +12,7 @@ from typing import Any
 
 from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.model import Host
+from mesosctl.text import without_unprintable
 
 Json = dict[str, Any]
 NAME = "mesosctl-probe"
@@ -77,7 +78,7 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
         yield "ACKNOWLEDGE", {key: status[key] for key in ("agent_id", "task_id", "uuid")}
     task = tasks.get(status.get("agent_id", {}).get("value"))
     if task and task.pending and status["state"] not in _STARTING:
-        told = "".join(filter(str.isprintable, status.get("message") or status["state"]))
+        told = without_unprintable(status.get("message") or status["state"])
         if status["state"] == "TASK_RUNNING":
             task.running = True
         elif status.get("reason") in _NOT_THE_AGENT:

@@ -20,7 +20,8 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import go_proxy
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks import no_proxy
-from mesosctl.tasks.common import bracketed, is_address
+from mesosctl.tasks.common import is_address
+from mesosctl.text import bracketed
 
 EXTERNAL = ("http://example.com/", "https://example.com/")
 """External addresses; nothing is sent there."""

@@ -10,9 +10,9 @@ from typing import Any
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.model import Host, Role
-from mesosctl.settings.problem import printable
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
+from mesosctl.text import printable_line
 
 ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 FIELDS = ("time", "service", "login", "address", "action", "object", "result")
@@ -51,4 +51,4 @@ def _parse(host: str, lines: Iterable[str]) -> Iterator[dict[str, Any]]:
         except ValueError:
             continue  # cut off by a full disk
         if logged.get("time"):
-            yield {"host": host, **{name: printable(str(logged.get(name) or "")) for name in FIELDS}}
+            yield {"host": host, **{name: printable_line(str(logged.get(name) or "")) for name in FIELDS}}

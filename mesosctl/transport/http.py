@@ -22,6 +22,7 @@ from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.frozen import frozen
+from mesosctl.text import bracketed
 from mesosctl.transport import TransportError
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"
@@ -104,8 +105,7 @@ class HttpServer:
     @property
     def name(self) -> str:
         """Host and port."""
-        host = f"[{self._host}]" if ":" in self._host else self._host
-        return f"{host}:{self._port}"
+        return f"{bracketed(self._host)}:{self._port}"
 
     def duplicate(self) -> HttpServer:
         """The same server with a connection of its own, for another thread."""

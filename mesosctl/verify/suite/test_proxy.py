@@ -16,6 +16,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import proxy_overrides
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
 from mesosctl.model import Host as Node
+from mesosctl.text import bracketed
 from mesosctl.verify.checks import When, check
 
 TITLE = "Proxy"
@@ -48,8 +49,7 @@ def address(cluster: Cluster, proxy: ProxyUrl) -> str:
     if cluster.proxy.username:
         password = f":{quote(cluster.proxy.password.reveal(), safe='')}" if cluster.proxy.password else ""
         login = f"{quote(cluster.proxy.username, safe='')}{password}@"
-    host = f"[{proxy.host}]" if ":" in proxy.host else proxy.host
-    return f"{proxy.scheme}://{login}{host}:{proxy.port}"
+    return f"{proxy.scheme}://{login}{bracketed(proxy.host)}:{proxy.port}"
 
 
 def expected(cluster: Cluster) -> dict[str, str]:

@@ -12,6 +12,7 @@ from mesosctl.model import Host as Node
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper import tls
+from mesosctl.text import bracketed
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import open_files, running, starts_again, starts_with_host
@@ -63,8 +64,7 @@ def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
 
 
 def server_line(node: Node, cluster: Cluster) -> str:
-    address = f"[{node.address}]" if ":" in node.address else node.address
-    return f"{address}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
+    return f"{bracketed(node.address)}:{cluster.zookeeper.peer_port}:{cluster.zookeeper.election_port}"
 
 
 @check(Role.ZOOKEEPER)
