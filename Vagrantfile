@@ -1,4 +1,4 @@
-# The machines of inventory.vagrant.yaml, for the providers libvirt, virtualbox and docker. See docs/vagrant.md.
+# The machines of inventory.vagrant.yaml, for the providers libvirt, virtualbox and docker. See docs/local.md#vagrant.
 
 require_relative "vagrant/box"
 require_relative "vagrant/docker_network"

@@ -1,4 +1,4 @@
-# The five machines that the Vagrantfile makes. See docs/vagrant.md.
+# The five machines that the Vagrantfile makes. See docs/local.md#vagrant.
 name: vagrant
 
 masters: [m1=192.168.56.11, m2=192.168.56.12, m3=192.168.56.13]

@@ -9,7 +9,7 @@ from enum import IntEnum
 
 
 class ExitCode(IntEnum):
-    """Exit codes of commands. docs/commands.md lists them; a test compares the two."""
+    """Exit codes of commands. docs/reference/commands.md lists them; a test compares the two."""
 
     OK = 0
     FAILED = 1

@@ -1,4 +1,4 @@
-"""What the ids of checks, refusals and failures mean. The manual's page docs/checks.md is the only source."""
+"""What the ids of checks, refusals and failures mean. The only source is docs/reference/checks.md."""
 
 from __future__ import annotations
 

@@ -35,6 +35,6 @@ module Box
     return if vm.box || vm.config.vm.box != source.name || File.exist?(source.url)
 
     abort "There is no box yet. Build it with: sudo python3 vagrant/build.py libvirt #{release}\n" \
-          "Or set MESOSCTL_VAGRANT_BOX to the address of a box file; see docs/vagrant.md."
+          "Or set MESOSCTL_VAGRANT_BOX to the address of a box file; see docs/local.md#vagrant."
   end
 end

@@ -2,7 +2,7 @@
 
 A `documented` command prints its text as always, and passes the same facts to `note` and `add`. If a document is
 requested, the text goes to standard error, and the facts to standard output when the command ends, also after an error.
-docs/commands.md lists the fields.
+docs/reference/commands.md lists the fields.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 The tables cover Marathon 1.5 to 1.11. A path has dots between fields, passes through lists, and has `*` for names that
 the user chooses. An entry that is not `Implemented` also covers all fields below it. `admission` applies the tables,
-and docs/fields.md is generated from them.
+and docs/reference/fields.md is generated from them.
 """
 
 from __future__ import annotations
@@ -59,7 +59,7 @@ def _older(names: str, below: str, becomes: str) -> Table:
     return {f"{below}.{name}": Implemented(becomes=f"{becomes}.{name}") for name in names.split()}
 
 
-_SECRETS = Implemented("See [secrets](secrets.md).")
+_SECRETS = Implemented("See [secrets](../secrets.md).")
 LOGIN = RefusedField("logins in definitions are not supported; put the registry's into the inventory's docker.logins")
 _LINUX = RefusedField(
     "seccomp profiles and IPC modes are not supported; use an app of type DOCKER with the parameters security-opt, ipc "

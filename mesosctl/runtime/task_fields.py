@@ -1,7 +1,7 @@
 """What this runtime does with every field of TaskInfo, ExecutorInfo and ContainerInfo: it is implemented, harmless to
 ignore, or refused by name.
 
-A test keeps `FIELDS` complete against the protocol, and generates docs/mesos-fields.md from it. The fields within one
+A test keeps `FIELDS` complete against the protocol, and generates docs/reference/mesos-fields.md. The fields within one
 that is always refused or ignored are not listed.
 """
 

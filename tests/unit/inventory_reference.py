@@ -14,7 +14,7 @@ HEADER = """\
 
 This page is generated from `mesosctl/inventory/spec.py`.
 [The inventory](../inventory.md) explains the two forms. A value marked "edition" replaces the default in an inventory
-that has that [edition](../defaults.md).
+that has that [edition](../inventory.md#defaults).
 """
 HOSTS = {
     "node1": {"address": "192.0.2.11", "roles": ("zookeeper", "master", "marathon"), "zookeeper_id": 1},

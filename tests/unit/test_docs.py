@@ -1,4 +1,4 @@
-"""The tables of docs/commands.md agree with the code, and the manual's links lead somewhere."""
+"""The tables of docs/reference/commands.md agree with the code, and the manual's links lead somewhere."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from mesosctl.cli import COMMANDS
 from mesosctl.errors import ExitCode
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs" / "commands.md").read_text()
+PAGE = (ROOT / "docs/reference/commands.md").read_text()
 MANUAL = [
     *ROOT.glob("*.md"),
     *ROOT.glob("docs/*.md"),

@@ -28,8 +28,8 @@ def findings(cluster: Cluster) -> Iterator[CheckResult]:
         host="",
         severity=CheckSeverity.WARNING,
         message=f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. docs/defaults.md says what that "
-        f"changes{more}",
+        fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
+        f"docs/inventory.md#defaults says what that changes{more}",
     )
 
 

@@ -128,7 +128,7 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
     if "task_limits" in lacks and cluster.tasks != TaskLimits():
         yield (
             "the previous version lacks the inventory's `tasks`: it will not limit memory, rotate logs or remove "
-            "images (docs/defaults.md)"
+            "images (docs/inventory.md#defaults)"
         )
     if "limits" in lacks:
         yield from _lost_protections(cluster)

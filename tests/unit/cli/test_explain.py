@@ -17,7 +17,7 @@ def test_every_check_refusal_and_cause_is_explained():
     lines = [line.split() for line in identifiers()]
     used = {words[2] for words in lines if words[1] in ("check", "refusal", "cause")}
     assert len(used) > 100
-    assert used - {id for row in explanations() for id in row.ids} == set(), "add them to docs/checks.md"
+    assert used - {id for row in explanations() for id in row.ids} == set(), "add them to docs/reference/checks.md"
 
 
 def test_a_refusal_is_explained_with_its_remedy_and_without_markup():

@@ -69,7 +69,7 @@ def test_the_documented_table_has_every_port() -> None:
         f"{', '.join(role for role in Role if role in port.callers)} | {'yes' if port.for_users else 'no'} |"
         for port in ports.incoming(cluster, cluster.hosts[0])
     ]
-    page = (Path(__file__).parents[3] / "docs/firewall.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/networks.md").read_text()
     assert re.findall(r"^\| \d.*", page, re.MULTILINE) == rows
 
 

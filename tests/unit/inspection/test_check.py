@@ -436,7 +436,7 @@ class TestRepair:
 
 
 def test_the_documentation_lists_the_checks() -> None:
-    text = (Path(__file__).parents[3] / "docs" / "checks.md").read_text()
+    text = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text()
     rows = re.findall(r"^\| `([a-z-]+)` \| (.*) \| (yes)? ?\|$", text, re.MULTILINE)
     assert rows == [(check.id, check.title, "yes" if check.repairable else "") for check in CHECKS]
 

@@ -42,7 +42,7 @@ def test_machines_are_named_nowhere_else() -> None:
 def test_the_documentation_names_every_variable() -> None:
     pattern = r"MESOSCTL_VAGRANT_\w+"
     read = set(re.findall(pattern, (ROOT / "Vagrantfile").read_text()))
-    assert set(re.findall(pattern, (ROOT / "docs" / "vagrant.md").read_text())) == read
+    assert set(re.findall(pattern, (ROOT / "docs/local.md").read_text())) == read
 
 
 def test_the_key_is_where_vagrant_has_it(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""No field of an app, a pod or a group is dropped silently. With GOLDEN=update this writes docs/fields.md."""
+"""No field of an app, a pod or a group is dropped silently. GOLDEN=update writes docs/reference/fields.md."""
 
 # ruff: noqa: E501 - the manual's lines are longer
 
@@ -384,4 +384,4 @@ def test_the_manual_has_the_tables() -> None:
         "",
         *flag_rows(),
     ]
-    assert_same("\n".join(lines) + "\n", ROOT / "docs/fields.md")
+    assert_same("\n".join(lines) + "\n", ROOT / "docs/reference/fields.md")

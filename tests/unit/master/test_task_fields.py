@@ -1,6 +1,6 @@
 """Every field of a task is implemented, harmless or refused by name, and secrets are not shown.
 
-GOLDEN=update writes docs/mesos-fields.md.
+GOLDEN=update writes docs/reference/mesos-fields.md.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from mesosctl.runtime.views import task_message, task_view
 from mesosctl.settings.flag_values import ISOLATORS
 
 Json = dict[str, Any]
-PAGE = Path(__file__).parents[3] / "docs" / "mesos-fields.md"
+PAGE = Path(__file__).parents[3] / "docs/reference/mesos-fields.md"
 IMAGE = {"type": "MESOS", "mesos": {"image": {"type": "DOCKER", "docker": {"name": "nginx"}}}}
 DOCKER = {"type": "DOCKER", "docker": {"image": "nginx"}}
 VALUE = {"type": "VALUE", "value": {"data": "aHVudGVyMg=="}}
@@ -191,7 +191,7 @@ def page() -> str:
     return f"""\
 # Fields and flags of Mesos
 
-What the [bundled runtime](runtime.md) does with every field of a task and every flag of a master or an agent.
+What the [bundled runtime](../runtime.md) does with every field of a task and every flag of a master or an agent.
 This page is generated from `mesosctl/runtime/task_fields.py` and `mesosctl/runtime/flags` by
 `GOLDEN=update pytest tests/unit/master/test_task_fields.py`.
 

@@ -1,4 +1,4 @@
-"""The metrics behind the alerts about apps, pods and jobs (docs/alerts.md).
+"""The metrics behind the alerts about apps, pods and jobs (docs/monitoring.md#alerts).
 
 Each has a sample only while its condition holds, so a rule needs no earlier sample to compare with. The label `reason`
 leaves out counts and times that change with every scrape, because each new value is a new series.
