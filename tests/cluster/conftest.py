@@ -37,6 +37,9 @@ PROXY = {
 }
 
 
+PATIENCE = 240.0
+"""Seconds to wait for a condition, on a machine that has much else to do. Only a failing test waits that long."""
+
 Broken = set[tuple[str, str]]
 """Hosts and tests of promises that are broken."""
 
@@ -84,7 +87,7 @@ class Cluster:
 
     def green_status(self) -> dict[str, Any]:
         """What `status` says as soon as the cluster is green: programs take a moment to reconnect after a restart."""
-        end = time.monotonic() + 120
+        end = time.monotonic() + PATIENCE
         while not (status := self.status())["green"]:
             assert time.monotonic() < end, self.status_text()
             time.sleep(0.5)
@@ -109,7 +112,7 @@ class Cluster:
 
     def comes_to_break(self, expected: Broken) -> None:
         """Wait until `verify` finds that broken, and nothing else: what is stopped takes a moment to be missed."""
-        end = time.monotonic() + 180
+        end = time.monotonic() + PATIENCE
         while (found := self.broken()) != expected and time.monotonic() < end:
             time.sleep(1)
         assert found == expected, f"missed: {expected - found}; besides: {found - expected}"
@@ -204,7 +207,7 @@ def page(url: str) -> str:
         return ""
 
 
-def eventually(holds: Callable[[], bool], seconds: float = 60) -> None:
+def eventually(holds: Callable[[], bool], seconds: float = PATIENCE) -> None:
     """Wait until something holds; fail after that many seconds."""
     end = time.monotonic() + seconds
     while not holds():

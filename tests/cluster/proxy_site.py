@@ -23,7 +23,7 @@ from typing import TypeVar
 
 from mesosctl.inspection import proxy_trial
 from mesosctl.lab import Lab
-from tests.cluster.conftest import eventually
+from tests.cluster.conftest import PATIENCE, eventually
 from tests.ports import free_port
 
 AnyServer = TypeVar("AnyServer", bound=socketserver.ThreadingTCPServer)
@@ -110,6 +110,9 @@ def _web(world: Site, address: str) -> Iterator[ThreadingHTTPServer]:
         def handle(self) -> None:
             self.path = ""
             super().handle()
+
+        def log_request(self, *_: object) -> None:
+            """This runs before the answer is sent, so the request is on record by the time its client exits."""
             world.requests.append((self.client_address[0], self.path))
 
         def log_message(self, format: str, *args: object) -> None: ...
@@ -179,11 +182,11 @@ def _running(command: list[str], address: str, port: int) -> Iterator[None]:
     """A program, from when it listens."""
     process = subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
-        eventually(lambda: _listens(address, port), 20)
+        eventually(lambda: _listens(address, port))
         yield
     finally:
         process.terminate()
-        process.wait(timeout=20)
+        process.wait(timeout=PATIENCE)
 
 
 def _listens(address: str, port: int) -> bool:

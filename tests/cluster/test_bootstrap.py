@@ -67,7 +67,8 @@ def test_data_survive_the_loss_of_the_leader(cluster: Cluster) -> None:
             eventually(lambda: sorted(cluster.modes().values()) == ["", "follower", "leader"])
             value, _ = zookeeper.retry(zookeeper.get, "/test/kept")
             assert value == b"before the power cut"
-            zookeeper.retry(zookeeper.create, "/test/without", b"2 of 3")
+            # Unlike `create`, this can be repeated if the answer is lost.
+            zookeeper.retry(zookeeper.ensure_path, "/test/written-by-two-of-three")
             status = cluster.mesosctl("status", expect=1)
             assert leader in status.stdout
         finally:

@@ -128,7 +128,7 @@ def run_nginx(desk: Desk, hosts: Lab) -> None:
     screen = desk.type(RUN_NGINX)
     assert "1 of 1 running" in screen
     [place] = set(re.findall(rf"(?:{'|'.join(addresses(hosts)[-2:])}):3\d{{4}}", screen))
-    eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{place}/"), 120)
+    eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{place}/"))
 
 
 def reverse_the_lists(desk: Desk) -> None:

@@ -20,7 +20,7 @@ from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster, eventually, with_status
+from tests.cluster.conftest import PATIENCE, Cluster, eventually, with_status
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
 
@@ -111,6 +111,12 @@ def holder(cluster: Cluster, host: str) -> str:
     return cluster.sh(host, f"cut -d ' ' -f 1 {LOCK} 2>/dev/null || :").strip()
 
 
+def is_idle(cluster: Cluster, host: str) -> bool:
+    """Whether no program has the host's lock. One that has just been sent takes it only after a moment."""
+    works = f"read -r _ _ _ pid _ <{LOCK}; [ ! -d /proc/$pid ] || echo working"
+    return not cluster.sh(host, f"{works}; sleep 2; {works}")
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(2400)
 def test_killed_at_random_moments(three: Cluster) -> None:
@@ -197,7 +203,7 @@ def test_the_lock_of_a_killed_run_is_taken_over(ready: Cluster) -> None:
     wait_for_line(process, "^== prepare")
     # A program that loses its connection releases the lock, so the run is killed between two programs.
     process.send_signal(signal.SIGSTOP)
-    eventually(lambda: not ready.sh("h1", f"read -r _ _ _ pid _ <{LOCK}; [ ! -d /proc/$pid ] || echo working"))
+    eventually(lambda: is_idle(ready, "h1"))
     killed = holder(ready, "h1")
     process.kill()
     process.communicate()
@@ -212,7 +218,7 @@ def test_ctrl_c_says_what_was_done(ready: Cluster) -> None:
     process = start(ready)
     said = wait_for_line(process, "^== configure")
     process.send_signal(signal.SIGINT)
-    rest, _ = process.communicate(timeout=30)
+    rest, _ = process.communicate(timeout=PATIENCE)
     assert process.returncode == 130, said + rest
     summary = next(line for line in rest.splitlines() if line.startswith("bootstrap "))
     assert "interrupted" in summary
@@ -233,7 +239,7 @@ def paused(ready: Cluster) -> Iterator[subprocess.Popen[str]]:
     process.send_signal(signal.SIGSTOP)
     yield process
     process.send_signal(signal.SIGCONT)
-    process.communicate(timeout=120)
+    process.communicate(timeout=PATIENCE)
     assert process.returncode == 0, "the first run was not disturbed"
 
 
@@ -261,7 +267,7 @@ def test_a_second_run_is_refused_on_this_machine_and_on_another(
     other.write_text("0123456789abcdef0123456789abcdef\n")
     elsewhere = ("unshare", "--mount", "sh", "-c", f'mount --bind {other} /etc/machine-id && exec "$@"', "sh")
     process = start(ready, prefix=elsewhere, MESOSCTL_STATE=str(tmp_path / "state"))
-    said, _ = process.communicate(timeout=60)
+    said, _ = process.communicate(timeout=PATIENCE)
     assert process.returncode == 4, said
     assert re.search(rf"h1-h3 are locked by \w+@{socket.gethostname()} for bootstrap since ", said), said
     assert changes_of_other_runs(ready) == before

@@ -6,7 +6,7 @@ import json
 import re
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -14,14 +14,11 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.distribution.debian import package_source
-from tests.cluster import conftest
-from tests.cluster.conftest import Cluster, page
+from tests.cluster.conftest import Cluster, eventually, page
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "nginx.json"
 MARATHONS = ("h1", "h2", "h3")
 AGENTS = ("h4", "h5")
-PATIENCE = 240.0
-"""Seconds, on a machine that has much else to do."""
 REGISTRY = """\
 version: 0.1
 storage: {filesystem: {rootdirectory: /var/tmp/registry}}
@@ -54,10 +51,6 @@ class Api:
             for task in tasks
             if task["state"] == "TASK_RUNNING"
         }
-
-
-def eventually(holds: Callable[[], bool]) -> None:
-    conftest.eventually(holds, PATIENCE)
 
 
 def marathon(cluster: Cluster) -> dict[str, Any]:
@@ -119,7 +112,7 @@ def test_a_killed_leader_is_followed_by_another_and_the_app_stays(cluster: Clust
     other = Api(cluster, leads(cluster))
     eventually(lambda: other.running("nginx") == before)
     assert [cluster.sh(host, "docker ps -q") for host in AGENTS] == containers
-    eventually(lambda: bool(cluster.status()["green"]))
+    cluster.green_status()
 
 
 @pytest.mark.slow
@@ -158,7 +151,7 @@ def test_manual_start_as_in_the_guide(cluster: Cluster, nginx: Api) -> None:
         eventually(lambda: nginx.running("nginx") == before)
     finally:
         cluster.sh("h1", "systemctl stop hand; systemctl start marathon")
-    eventually(lambda: bool(cluster.status()["green"]))
+    cluster.green_status()
 
 
 @pytest.mark.slow

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from tests.cluster.conftest import Cluster, eventually, with_status
+from tests.cluster.conftest import PATIENCE, Cluster, eventually, with_status
 
 MASTERS = ("h1", "h2", "h3")
 AGENTS = ("h4", "h5")
@@ -40,7 +40,7 @@ def run_tasks(cluster: Cluster, *commands: str) -> None:
     subprocess.run(
         [sys.executable, "-m", "mesosctl.runtime.framework.example", f"zk://{cluster.servers()}/mesos", *commands],
         capture_output=True,
-        timeout=120,
+        timeout=PATIENCE,
         check=True,
     )
 
@@ -74,8 +74,8 @@ def test_a_killed_leader_comes_back_and_another_leads(cluster: Cluster) -> None:
         now = masters(cluster)["leaders"]
         return len(now) == 1 and now != [leader]
 
-    eventually(another_leads, 60)
-    eventually(lambda: green(cluster), 60)
+    eventually(another_leads)
+    cluster.green_status()
     assert main_pid(cluster, leader, "mesos-master") not in ("0", pid), "its unit has started it again"
     run_tasks(cluster, "true")
 
@@ -86,7 +86,7 @@ def test_manual_start_with_the_guides_scripts(cluster: Cluster) -> None:
     assert states == {"inactive"}
     said = cluster.sh("h3", f"{SBIN}/mesos-start-cluster.sh")
     assert said.splitlines()[0] == f"Starting mesos-master on {cluster.lab.host('h1').address}"
-    eventually(lambda: green(cluster), 60)
+    cluster.green_status()
     assert cluster.changed("bootstrap", "--yes") == []
 
 
@@ -104,7 +104,7 @@ def test_a_changed_flag_restarts_the_masters_one_at_a_time(cluster: Cluster) -> 
     since = {host: int(cluster.sh(host, show)) for host in MASTERS}
     assert max(since, key=lambda host: since[host]) == leader, "the leader goes last"
     assert agents == {host: main_pid(cluster, host, "mesos-agent") for host in AGENTS}
-    eventually(lambda: green(cluster), 60)
+    cluster.green_status()
 
 
 def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> None:
@@ -122,7 +122,7 @@ def test_a_flag_that_is_refused_takes_down_one_agent_only(cluster: Cluster) -> N
     finally:
         cluster.edit(lambda document: document.pop("mesos"))
         cluster.mesosctl("bootstrap", "--yes")
-    eventually(lambda: green(cluster), 60)
+    cluster.green_status()
     assert main_pid(cluster, "h5", "mesos-agent") != before
 
 
@@ -173,7 +173,7 @@ def test_another_release_and_back(cluster: Cluster, other_releases: list[dict[st
     cluster.mesosctl(*bootstrap)
     assert cluster.sh("h4", "readlink /opt/mesos/current").strip() == bundled
     assert not cluster.sh("h4", "ls -d /usr/local/share/mesos 2>/dev/null || :"), "links of other releases are gone"
-    eventually(lambda: green(cluster), 60)
+    cluster.green_status()
 
 
 def test_a_program_that_cannot_start_is_reported(cluster: Cluster) -> None:
@@ -187,7 +187,7 @@ def test_a_program_that_cannot_start_is_reported(cluster: Cluster) -> None:
     finally:
         cluster.sh("h5", "systemctl stop thief")
     cluster.mesosctl("start-cluster", "--limit", "h5")
-    eventually(lambda: green(cluster), 60)
+    cluster.green_status()
 
 
 @pytest.mark.slow

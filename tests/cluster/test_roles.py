@@ -58,8 +58,8 @@ def test_the_roles_and_mesosctl_change_nothing_after_each_other(make_lab, tmp_pa
         assert site.status()["masters"]["leaders"] == []
         assert play(site)["h1"] > 10
         site.mesosctl("plan", expect=ExitCode.OK)
+        site.green_status()
         site.mesosctl("verify")
-        assert site.status()["green"]
         if not with_changes:
             return
 

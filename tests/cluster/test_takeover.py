@@ -41,7 +41,7 @@ def test_tasks_run_on_while_a_cluster_is_taken_over(by_hand: Cluster) -> None:
     address = by_hand.lab.host("h1").address
     marathon = f"http://{address}:8080"
     app = json.dumps({"id": "/keep", "cmd": "sleep 100000", "cpus": 0.1, "mem": 16}).encode()
-    eventually(lambda: '"leader"' in page(f"{marathon}/v2/leader"))
+    eventually(lambda: '"apps"' in page(f"{marathon}/v2/apps"))
     request = urllib.request.Request(f"{marathon}/v2/apps", app, {"Content-Type": "application/json"})
     urllib.request.urlopen(request, timeout=30).close()
 
@@ -55,8 +55,8 @@ def test_tasks_run_on_while_a_cluster_is_taken_over(by_hand: Cluster) -> None:
     assert "next: mesosctl plan" in told
     assert "mesos-foreign" in by_hand.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
     by_hand.mesosctl("bootstrap", "--yes", *ACCEPTED)
-    eventually(lambda: bool(by_hand.status()["green"]))
+    by_hand.green_status()
+    eventually(lambda: by_hand.status()["marathon"]["tasks"] == 1)
     assert tasks() == running
-    assert by_hand.status()["marathon"]["tasks"] == 1
     assert by_hand.sh("h1", "systemctl is-enabled mesos-slave || :").strip() == "disabled"
     by_hand.mesosctl("plan")

@@ -78,7 +78,7 @@ class Workload:
             tasks = self.tasks("/web")
             return len(tasks) == WEB["instances"] and leaving not in tasks.values()
 
-        eventually(are_replaced, 120)
+        eventually(are_replaced)
         assert staying.items() <= tasks.items()
         for host, before in processes.items():
             assert before <= self._processes(host), host

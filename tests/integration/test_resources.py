@@ -401,7 +401,7 @@ def service_example(content: str) -> list[Resource]:
     return [
         File(path="/srv/t/conf", content=content, notify=("testd",)),
         File(path="/etc/systemd/system/testd.service", content=UNIT, notify=("testd",)),
-        Service(name="testd", ready="test -e /srv/t/read", member="echo leader"),
+        Service(name="testd", ready="cmp -s /srv/t/conf /srv/t/read", member="echo leader"),
     ]
 
 

@@ -94,7 +94,7 @@ def set_up(run: Callable[[str], str]) -> Iterator[Callable[..., None]]:
             mkdir -p {DROP_INS}
             printf '%s\\n' '[Service]' User=root Restart=no ExecStart= '{start}' >{DROP_INS}/stand-in.conf
             systemctl daemon-reload; systemctl start zookeeper
-            for i in $(seq 100); do [ ! -s {HERE}/pid ] || exit 0; sleep 0.1; done; exit 1
+            for i in $(seq 1200); do [ ! -s {HERE}/pid ] || exit 0; sleep 0.1; done; exit 1
         """)
 
     yield set_up
