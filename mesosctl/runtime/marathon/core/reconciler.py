@@ -85,8 +85,16 @@ def _scale(
     if desired.keep:
         return ReconcileResult(max(0, missing), (), missing <= 0)
     kill = select(desired.app, staying, -missing, desired.kills, view.healthy) if missing < 0 else ()
-    done = not missing and not leaving and all(view.ready(i) for i in staying if i.created >= desired.since)
+    done = not missing and not leaving and all(view.ready(i) for i in staying if _is_awaited(desired, i))
     return ReconcileResult(max(0, missing), kill, done)
+
+
+def _is_awaited(desired: DesiredState, instance: Instance) -> bool:
+    """Whether the instance has to be ready before the state is reached."""
+    if instance.created >= desired.since:
+        return True
+    # An instance that a cancelled deployment created may be launched with the definition of the next one.
+    return desired.replace and (instance.task is None or instance.task.staged_at >= desired.since)
 
 
 def _replace(
