@@ -256,17 +256,15 @@ def test_comes_back_with_its_tasks(master: FakeMaster, agent: AgentProcess) -> N
     assert status.task_id.value == "b"
 
 
-def test_reconnects_when_pings_stop(tmp_path: Path) -> None:
-    with FakeMaster() as master:
-        master.ping_seconds = 0.2
-        agent = AgentProcess(master.address, tmp_path)
-        try:
-            master.registrations.get(timeout=60)
-            master.send(agent_protocol.Ping())
-            master.wait_for(agent_protocol.Pong)
-            assert master.registrations.get(timeout=60).agent.id == AGENT_ID
-        finally:
-            agent.stop()
+def test_reconnects_when_pings_stop(master: FakeMaster, agent: AgentProcess) -> None:
+    master.send(agent_protocol.Ping())
+    master.wait_for(agent_protocol.Pong)
+
+    master.ping_seconds = 0.2  # from the next registration on
+    master.disconnect()
+    master.registrations.get(timeout=60)
+    master.ping_seconds = 15.0
+    assert master.registrations.get(timeout=60).agent.id == AGENT_ID
 
 
 def test_a_refused_agent_stops(master: FakeMaster, agent: AgentProcess) -> None:

@@ -482,17 +482,18 @@ class Ledger:
 
 @pytest.mark.parametrize("kills", [5, pytest.param(20, marks=pytest.mark.slow)])
 def test_killed_again_and_again(site: Site, kills: int) -> None:
-    """Every one of some short tasks ends once, although the agent is killed at random moments."""
+    """Every one of some short tasks ends once, although the agent is killed at random moments.
+
+    On a busy machine each kill may come before any executor has registered, so five tasks are left for the last agent.
+    """
     choice = random.Random(2026)
-    commands = {
-        f"t{number}": f"sleep {choice.random():.2f}; echo ran >> ../../../../ran" for number in range(5 * kills)
-    }
+    commands = {f"t{number}": f"sleep {choice.random():.2f}" for number in range(5 * (kills + 1))}
     with Ledger(site, commands) as ledger:
         for _ in range(kills):
             ledger.registered(site.start(), 5)
             time.sleep(choice.random() * 0.6)
             site.kill()
-        ledger.registered(site.start(), 5 * kills)
+        ledger.registered(site.start(), len(commands))
         eventually(ledger.done, 120)
         eventually(lambda: site.agent.get("/state")["frameworks"] == [], 60)
     assert {name: len(ends) for name, ends in ledger.ends.items()} == dict.fromkeys(commands, 1)

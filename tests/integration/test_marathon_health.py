@@ -128,7 +128,9 @@ def test_checks_find_out_who_is_well_and_kill_who_is_not(world: World) -> None:
         ill.append({**app, "healthChecks": [check(protocol, "/500", **kills)]})
     patient = world.server("patient", healthChecks=[check("HTTP", "/500", gracePeriodSeconds=600)])
     never = world.server("never", healthChecks=[check("HTTP", "/500", gracePeriodSeconds=0, maxConsecutiveFailures=0)])
-    ignored = world.server("ignored", healthChecks=[check("HTTP", "/101", ignoreHttp1xx=True, **kills)])
+    # A refused connection is not ignored, so its server gets time to start.
+    once_listening = kills | {"gracePeriodSeconds": 4}
+    ignored = world.server("ignored", healthChecks=[check("HTTP", "/101", ignoreHttp1xx=True, **once_listening)])
     world.deploy("ill", *ill, patient, never, ignored)
 
     for app in (*well, {"id": "second-port"}, {"id": "fixed-port"}):

@@ -176,7 +176,7 @@ def test_an_export_fills_an_app_that_has_never_run(store: Store, tmp_path: Path)
     file = tmp_path / "db.tar"
     store.deploy("/db")
     task, (volume,) = store.task("/db"), store.volumes("/db")
-    store.marathon.until(Path(volume.path, "seen").exists)
+    store.marathon.until(Path(volume.path, "seen").read_text)
     plant(Path(volume.path))
     before = described(Path(volume.path))
     exported = store.run(f"export /db {file} -y")
