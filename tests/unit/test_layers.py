@@ -8,7 +8,7 @@ from pathlib import Path
 import mesosctl
 
 LAYERS = (
-    {"errors", "frozen", "text", "__version__"},
+    {"atomic_files", "errors", "frozen", "polling", "text", "__version__"},
     {"app_diagnosis", "explanations", "model", "templates"},
     {"settings"},
     {"mask", "private_files", "report"},
