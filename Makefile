@@ -38,9 +38,9 @@ test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the
 	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --ignore tests/unit
 	$(PYTEST) -n 3 -m 'browser and not slow' tests/integration
 
-test-slow: system compiled  ## Everything else: matrices, Molecule, the benchmarks' code, hosts with their own kernel
+test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
 	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux
-	$(PYTEST) -n 2 -m slow
+	$(PYTEST) -n 2 -m $(or $(PART),slow)
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
 compiled: $(VENV)/.ready

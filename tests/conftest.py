@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab, Release
-from tests import bystanders
+from tests import bystanders, slow_parts
 
 try:
     import hypothesis
@@ -31,7 +31,13 @@ hypothesis.settings.load_profile("mesosctl")
 LabFactory = Callable[[str, int, ImageKind], Lab]
 
 
-def pytest_configure() -> None:
+def pytest_configure(config: pytest.Config) -> None:
+    for mark in slow_parts.MARKS:
+        config.addinivalue_line("markers", f"{mark}: a part of `make test-slow`")
+    _stop_ignoring_signals()
+
+
+def _stop_ignoring_signals() -> None:
     """Programs that tests interrupt must not inherit an ignored signal from a run in the background or under nohup.
 
     A handler that does nothing protects this process just as well, and is not inherited.

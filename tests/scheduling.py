@@ -10,6 +10,8 @@ from pathlib import Path
 import pytest
 from xdist.scheduler import LoadScopeScheduling
 
+from tests import slow_parts
+
 HOST_FIXTURES = {"make_lab", "plain_host", "untouched", "browser_page"}
 
 SHARED = {
@@ -42,6 +44,8 @@ LONGEST = (
     "cluster/test_roles",
     "integration/test_released_documents",
     "cluster/test_killed",
+    "integration/test_cli",
+    "cluster/test_proxy",
     "cluster/test_vagrant",
     "plain_host",
     "integration/test_marathon_page",
@@ -53,9 +57,13 @@ LONGEST = (
 """These start first, so that no worker begins a long one when the others are about to finish."""
 
 
+def module_of(node_id: str) -> str:
+    return Path(node_id.partition("::")[0]).with_suffix("").as_posix().removeprefix("tests/")
+
+
 def group_of(node_id: str) -> str:
     """The tests of a group run on one worker: those of a module, or of all modules that share a fixture."""
-    module = Path(node_id.partition("::")[0]).with_suffix("").as_posix().removeprefix("tests/")
+    module = module_of(node_id)
     return next((fixture for fixture, modules in SHARED.items() if module in modules), module)
 
 
@@ -68,6 +76,16 @@ def assign_tier(item: pytest.Item) -> None:
         item.add_marker("hosts")
     if "browser_page" in fixtures:
         item.add_marker("browser")
+    if item.get_closest_marker("slow"):
+        _assign_part(item)
+
+
+def _assign_part(item: pytest.Item) -> None:
+    marks = slow_parts.marks_of(module_of(item.nodeid))
+    if not marks:
+        raise pytest.UsageError(f"{item.path} has a slow test: add it to a part in tests/slow_parts.py")
+    for mark in marks:
+        item.add_marker(mark)
 
 
 def turn(item: pytest.Item) -> int:

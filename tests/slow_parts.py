@@ -1,0 +1,75 @@
+"""The parts of `make test-slow`. Each is a mark of pytest, and `make test-slow PART=names` runs one.
+
+A module belongs to the first part that has a pattern for it. A slow test in any other module stops the collection.
+"""
+
+from __future__ import annotations
+
+from fnmatch import fnmatch
+
+FEATURES = {
+    "apps": (
+        "cluster/test_marathon",
+        "cluster/test_shop",
+        "integration/test_cli_apply",
+        "integration/test_cli_exec",
+        "integration/test_dev_docker",
+        "integration/test_drain",
+        "integration/test_image_pruning",
+        "integration/test_jobs_failover",
+        "integration/test_registry_login",
+    ),
+    "volumes": (
+        "cluster/test_database",
+        "cluster/test_etcd",
+        "cluster/test_moving_volumes",
+        "cluster/test_volume_backup",
+        "integration/test_transport_streams",
+        "integration/test_volume_transfer",
+    ),
+    "ingress": ("cluster/test_ingress*", "integration/test_acme", "integration/test_ingress"),
+    "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
+    "networks": ("cluster/test_firewall", "cluster/test_networks", "cluster/test_proxy_interception"),
+    "health": ("cluster/test_monitoring", "cluster/test_verify", "integration/test_cli_cluster"),
+    "hosts_change": ("cluster/test_dependents", "cluster/test_hosts_differ", "cluster/test_patch*"),
+    "security": ("cluster/test_upgrades_secured", "integration/test_secure*"),
+    "ensemble": ("cluster/test_zookeeper_*",),
+    "faults": (
+        "cluster/test_faults",
+        "cluster/test_killed",
+        "cluster/test_mesos",
+        "cluster/test_runtime_faults",
+        "integration/test_agent_recovery",
+    ),
+}
+"""What only the slow tier shows of a feature. Run a part when you change its subject."""
+
+MATRICES = {
+    "chain": ("cluster/test_chain", "cluster/test_vagrant"),
+    "ansible": ("cluster/test_molecule", "cluster/test_roles"),
+    "rhel": ("cluster/test*_rhel", "integration/test_offline_dnf", "integration/test_openssh_with_openssl"),
+    "systems": (
+        "cluster/test_clusterd",
+        "cluster/test_control_machines",
+        "cluster/test_debian13",
+        "cluster/test_offline",
+        "cluster/test_other_hosts",
+    ),
+    "versions": ("integration/test_floors", "integration/test_zookeeper_lines", "versions/*"),
+    "kernels": ("machines/*",),
+    "tooling": ("bench/*", "integration/test_lab"),
+    "simulations": ("unit/*",),
+}
+"""What the other tiers show too, on other systems, with other versions or with more cases."""
+
+KINDS = {"feature": FEATURES, "matrix": MATRICES}
+MARKS = (*KINDS, *FEATURES, *MATRICES)
+
+
+def marks_of(module: str) -> tuple[str, ...]:
+    """The kind and the part of a module such as `cluster/test_names`, or nothing if it has no part."""
+    for kind, parts in KINDS.items():
+        for part, patterns in parts.items():
+            if any(fnmatch(module, pattern) for pattern in patterns):
+                return kind, part
+    return ()
