@@ -201,11 +201,7 @@ def collect_less_garbage() -> None:
 def main(arguments: Sequence[str] | None = None) -> None:
     """Entry point of the `mesosctl` program: runs a command and ends the process with its documented exit code."""
     collect_less_garbage()
-    arguments = sys.argv[1:] if arguments is None else list(arguments)
-    if arguments in (["help", "--all"], ["help", "all"]):
-        arguments = ["--help-all"]
-    if arguments[:1] in (["help"], ["version"]):
-        arguments = [*arguments[1:], f"--{arguments[0]}"]
+    arguments = _with_words_as_options(sys.argv[1:] if arguments is None else list(arguments))
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
             stream.reconfigure(errors="replace")  # a terminal that lacks a character gets a question mark
@@ -219,8 +215,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         click.echo(printable(f"mesosctl: {error}"), err=True)
         sys.exit(error.exit_code)
     except click.UsageError as error:
-        near = getattr(error, "possibilities", None) or []  # what click proposes for an unknown command of a group
-        near[:] = [] if near and near[0] in DESTRUCTIVE else [name for name in near if name not in DESTRUCTIVE]
+        _suggest_nothing_destructive(error)
         error.show()
         sys.exit(ExitCode.USAGE)
     except click.ClickException as error:
@@ -236,6 +231,24 @@ def main(arguments: Sequence[str] | None = None) -> None:
     except Exception as error:
         click.echo(f"mesosctl: internal error: {type(error).__name__}: {error}\n  {_keep(error)}", err=True)
         sys.exit(ExitCode.INTERNAL)
+
+
+def _with_words_as_options(arguments: list[str]) -> list[str]:
+    """Turns `help COMMAND` into `COMMAND --help`, and `version` into `--version`."""
+    if arguments in (["help", "--all"], ["help", "all"]):
+        return ["--help-all"]
+    if arguments[:1] in (["help"], ["version"]):
+        return [*arguments[1:], f"--{arguments[0]}"]
+    return arguments
+
+
+def _suggest_nothing_destructive(error: click.UsageError) -> None:
+    """Edits what click suggests for an unknown command of a group. The closest match comes first."""
+    suggestions = getattr(error, "possibilities", None) or []
+    if suggestions and suggestions[0] in DESTRUCTIVE:
+        suggestions.clear()
+    else:
+        suggestions[:] = [name for name in suggestions if name not in DESTRUCTIVE]
 
 
 def _keep(error: Exception) -> str:

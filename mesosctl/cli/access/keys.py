@@ -109,17 +109,17 @@ def show(inventory: Path, output: str) -> None:
 
     cluster = load_inventory(inventory, require_secrets=False)
     state = ClusterState(cluster.state_dir)
-    found = []
+    listed = []
     for name, path, public in (
         ("operator", state.operator_key, cluster.keys.operator_public),
         ("nodes", state.node_key, cluster.keys.node_public),
     ):
         key = parse_key(public, str(path))
-        found.append({"key": name, "file": str(path), "public": public, "fingerprint": key.fingerprint if key else ""})
+        listed.append({"key": name, "file": str(path), "public": public, "fingerprint": key.fingerprint if key else ""})
     if output != "text":
-        print_document(found, output)
+        print_document(listed, output)
     elif not cluster.keys.operator_public:
         click.echo(f"{cluster.name} has no keys yet; create them with: mesosctl keys push", err=True)
     else:
-        for one in found:
+        for one in listed:
             click.echo(f"{one['key']}: {one['fingerprint']}\n  {one['file']}\n  {one['public']}")

@@ -54,16 +54,7 @@ def secure(
 
     def show(plan: SecurePlan) -> None:
         session.show_changes(plan, diffs=dry_run)
-        if operation.change is SecureChange.ROTATE:
-            session.say(f"This will replace the certificate authority, certificates and generated passwords of {name}.")
-            if kept := not_rotated(session.cluster):
-                session.say(f"These will stay valid; replace them yourself: {', '.join(kept)}")
-            session.say("Services will restart one at a time, three times. Tasks will keep running.")
-        elif operation.change is SecureChange.TURN_ON:
-            session.say(f"\n{inventory.name}: secure: true")
-        if plan.is_running:
-            session.say("Services will restart one at a time, twice (ZooKeeper up to three times).")
-            session.say("Tasks will keep running.")
+        _announce(session, operation.change, plan, inventory)
 
     done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accepted, show=show)
     if done.outcome and done.outcome.is_paused:
@@ -80,3 +71,17 @@ def secure(
         session.say(line)
     session.say(f"\nNext: {EXPORT if operation.makes_keys and not dry_run else 'mesosctl status'}")
     return ExitCode.OK
+
+
+def _announce(session: Session, change: SecureChange, plan: SecurePlan, inventory: Path) -> None:
+    name = session.cluster.name
+    if change is SecureChange.ROTATE:
+        session.say(f"This will replace the certificate authority, certificates and generated passwords of {name}.")
+        if kept := not_rotated(session.cluster):
+            session.say(f"These will stay valid; replace them yourself: {', '.join(kept)}")
+        session.say("Services will restart one at a time, three times. Tasks will keep running.")
+    elif change is SecureChange.TURN_ON:
+        session.say(f"\n{inventory.name}: secure: true")
+    if plan.is_running:
+        session.say("Services will restart one at a time, twice (ZooKeeper up to three times).")
+        session.say("Tasks will keep running.")

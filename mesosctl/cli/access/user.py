@@ -123,10 +123,13 @@ def remove(name: str, inventory: Path, dry_run: bool, yes: bool, options: RunOpt
 def list_(inventory: Path, options: RunOptions) -> ExitCode:
     """List the users, including those added from other control machines."""
     session = Session(inventory, options)
-    users = [each for each in current_users(session.context) if each.is_active]
-    outcome.note(cluster=session.cluster.name, users=[_document(each) for each in users])
+    users = [account for account in current_users(session.context) if account.is_active]
+    outcome.note(cluster=session.cluster.name, users=[_document(account) for account in users])
     if users:
-        rows = ((each.name, each.level, " ".join(each.groups), each.changed[:16].replace("T", " ")) for each in users)
+        rows = (
+            (account.name, account.level, " ".join(account.groups), account.changed[:16].replace("T", " "))
+            for account in users
+        )
         table([("NAME", "LEVEL", "GROUPS", "CHANGED (UTC)"), *rows])
     else:
         click.echo(f"{session.cluster.name} has no users. Add one: mesosctl user add NAME --level LEVEL")
@@ -138,7 +141,8 @@ def _introduce(cluster: Cluster, name: str, password: str | None) -> None:
     marathons = endpoints.urls(cluster) if cluster.with_role(Role.MARATHON) else []
     masters, authorities, file = endpoints.masters(cluster), endpoints.authorities(cluster), f"{cluster.name}-ca.pem"
     outcome.note(password=password, marathons=marathons, masters=masters, ca=authorities)
-    click.echo("The password will not be shown again. " * bool(password) + "On a laptop or in a CI job:\n")
+    warning = "The password will not be shown again. " if password else ""
+    click.echo(f"{warning}On a laptop or in a CI job:\n")
     click.echo(f"cat >{file} <<'END'\n{authorities}END")
     click.echo(f'export MESOSCTL_CA_FILE="$PWD/{file}"')
     click.echo(f"export MESOSCTL_USER={name} MESOSCTL_PASSWORD={password or '…'}")

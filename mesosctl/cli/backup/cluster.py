@@ -90,13 +90,13 @@ def backup(
     data = _cluster_data(session, dry_run=dry_run)
     loaded = read(inventory)
     try:
-        found = control_machine.collect(inventory, loaded, session.cluster, data)
+        archive = control_machine.collect(inventory, loaded, session.cluster, data)
     except OSError as error:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
-    held = [*_held(data), *control_machine.summary(found, inventory, loaded)]
+    held = [*_held(data), *control_machine.summary(archive, inventory, loaded)]
     if not selection:
-        held += _omissions(found, is_bundled=session.cluster.distribution == "bundled")
-        return save(file, found, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=AFTER_BACKUP)
+        held += _omissions(archive, is_bundled=session.cluster.distribution == "bundled")
+        return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=AFTER_BACKUP)
 
     def show_plan(plan: BackupPlan) -> None:
         announce(file, plan.contents, [*held, *_volumes_to_save(plan)])
@@ -104,7 +104,7 @@ def backup(
     treat_termination_as_interrupt()
     operation = BackUpWithVolumes(
         file=file,
-        contents=found,
+        contents=archive,
         ask_passphrase=lambda: new_passphrase(passphrase),
         selection=selection,
         stops=not no_stop,
@@ -112,7 +112,7 @@ def backup(
         meter=meter,
     )
     written = session.perform(operation, yes=yes, dry_run=dry_run, show=show_plan).outcome
-    return finish(file, found, written.size, AFTER_BACKUP) if written else ExitCode.CHANGES_PENDING
+    return finish(file, archive, written.size, AFTER_BACKUP) if written else ExitCode.CHANGES_PENDING
 
 
 def _cluster_data(session: Session, *, dry_run: bool) -> Data:
@@ -151,12 +151,12 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
         yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped while its volumes are read"
 
 
-def _omissions(found: Contents, *, is_bundled: bool) -> Iterator[str]:
+def _omissions(archive: Contents, *, is_bundled: bool) -> Iterator[str]:
     from mesosctl.operations.backup.instances import omitted
 
     if not is_bundled:
         yield "not the data in persistent volumes: use mesosctl volume export"
-    elif apps := sorted({volume.app for volume in omitted(found)}):
+    elif apps := sorted({volume.app for volume in omitted(archive)}):
         yield click.style(f"not the volumes of {', '.join(apps)}: add --volumes to include them", fg="yellow")
 
 
@@ -209,14 +209,14 @@ def restore(
     from mesosctl.operations.backup.volumes import SavedData
     from mesosctl.operations.restore import Restore, RestoreRefusal
 
-    found, secret = opened(file, passphrase)
-    if found.data is None:
+    archive, secret = opened(file, passphrase)
+    if archive.data is None:
         raise RefusedError(
             "this is an export of a control machine, and has none of the cluster's data",
             where=str(file),
             fix=f"import it with: mesosctl state import {file}",
         )
-    session, data = Session(inventory, options), found.data
+    session, data = Session(inventory, options), archive.data
     outcome.note(cluster=session.cluster.name, tasks=dict(trees.tasks(data)))
 
     def show_plan(plan: RestorePlan) -> None:
@@ -226,14 +226,14 @@ def restore(
         if plan.only_fills:
             lines = [*_volume_fates(plan.filled, plan, replaced)]
         else:
-            lines = [*_held(data), *_volume_fates(found.volumes, plan, replaced), *_plan(data, plan)]
-        show(f"From {file}, made on {found.when} by {found.by}, into {session.cluster.name}:", lines)
+            lines = [*_held(data), *_volume_fates(archive.volumes, plan, replaced), *_plan(data, plan)]
+        show(f"From {file}, made on {archive.when} by {archive.by}, into {session.cluster.name}:", lines)
 
     saved = None
-    if found.volumes:
-        streams = sealed.Streams(file, secret, len(found.volumes))
-        saved = SavedData(found.volumes, streams, instances.hold_reason(found.made), meter)
-    operation = Restore(data, found.when, secret_keys.of(found), saved, replaced)
+    if archive.volumes:
+        streams = sealed.Streams(file, secret, len(archive.volumes))
+        saved = SavedData(archive.volumes, streams, instances.hold_reason(archive.made), meter)
+    operation = Restore(data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced)
     try:
         done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
     except RestoreRefusal as refusal:

@@ -37,10 +37,10 @@ def file_options(function: Function) -> Function:
 
 def new_passphrase(reference: str | None) -> Secret:
     """The passphrase of a new file. Raises UsageError."""
-    found = _passphrase(reference, twice=True)
-    if len(found.reveal()) < SHORTEST:
+    passphrase = _passphrase(reference, twice=True)
+    if len(passphrase.reveal()) < SHORTEST:
         raise UsageError(f"the passphrase has fewer than {SHORTEST} characters", fix="choose a longer one")
-    return found
+    return passphrase
 
 
 def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
@@ -49,36 +49,36 @@ def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
 
     data = sealed.read(file)
     passphrase = _passphrase(reference, twice=False)
-    found = contents.read(data, passphrase, file)
-    _note(file, found)
-    return found, passphrase
+    archive = contents.read(data, passphrase, file)
+    _note(file, archive)
+    return archive, passphrase
 
 
-def _note(file: Path, found: Contents) -> None:
+def _note(file: Path, archive: Contents) -> None:
     """Put the names of what a backup holds into the command's document."""
-    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(found.made))
+    made = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(archive.made))
     held: dict[str, object] = {
-        "cluster": found.cluster,
+        "cluster": archive.cluster,
         "made": made,
-        "by": found.by,
-        "files": [*found.files],
-        "state": [*found.state],
+        "by": archive.by,
+        "files": [*archive.files],
+        "state": [*archive.state],
     }
-    if found.data:
+    if archive.data:
         from mesosctl.operations.backup import trees
         from mesosctl.operations.backup.instances import omitted
 
-        held["jobs"] = trees.jobs(found.data)
-        held["volumes"] = [saved_document(volume) for volume in found.volumes]
+        held["jobs"] = trees.jobs(archive.data)
+        held["volumes"] = [saved_document(volume) for volume in archive.volumes]
         held["omitted_volumes"] = [
             {"app": volume.app, "host": volume.host, "id": volume.id, "container_path": volume.path}
-            for volume in omitted(found)
+            for volume in omitted(archive)
         ]
-        held["apps"] = sorted(trees.apps(found.data))
-        held["settings"] = list(trees.settings(found.data))
-        held["znodes"] = list(trees.names(found.data))
-        held["omitted_znodes"] = list(found.data.foreign)
-    outcome.note(cluster=found.cluster, file=str(file), contents=held)
+        held["apps"] = sorted(trees.apps(archive.data))
+        held["settings"] = list(trees.settings(archive.data))
+        held["znodes"] = list(trees.names(archive.data))
+        held["omitted_znodes"] = list(archive.data.foreign)
+    outcome.note(cluster=archive.cluster, file=str(file), contents=held)
 
 
 def saved_document(volume: SavedVolume) -> dict[str, object]:
@@ -113,35 +113,35 @@ def show(title: str, lines: Iterable[str]) -> None:
 
 
 def save(
-    file: Path, found: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
+    file: Path, archive: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
 ) -> ExitCode:
     """Show what a backup file will hold, and write it; ask first if that replaces one. `after` is the next step."""
     from mesosctl.operations.backup import contents
 
-    replaces = announce(file, found, held)
+    replaces = announce(file, archive, held)
     if dry_run:
         return ExitCode.CHANGES_PENDING
     if replaces:
         agree("Replace it?", yes)
-    return finish(file, found, contents.write(file, found, new_passphrase(passphrase)), after)
+    return finish(file, archive, contents.write(file, archive, new_passphrase(passphrase)), after)
 
 
-def announce(file: Path, found: Contents, held: Iterable[str]) -> bool:
+def announce(file: Path, archive: Contents, held: Iterable[str]) -> bool:
     """Show what a backup file will hold. Returns whether it will replace one."""
     replaces = check_target(file)
-    _note(file, found)
+    _note(file, archive)
     outcome.note(replaces=bool(replaces), bytes=None)
-    show(f"{file} will contain, from {found.cluster}:", held)
+    show(f"{file} will contain, from {archive.cluster}:", held)
     if replaces:
         click.echo(replaces)
     return bool(replaces)
 
 
-def finish(file: Path, found: Contents, written: int, after: str) -> ExitCode:
+def finish(file: Path, archive: Contents, written: int, after: str) -> ExitCode:
     """Record and report that a backup file of this size has been written."""
     from mesosctl.operations.backup import control_machine
 
-    control_machine.remember(found)
+    control_machine.remember(archive)
     outcome.note(bytes=written)
     click.echo(f"Wrote {file} ({size(written)}). {after}")
     return ExitCode.OK

@@ -43,12 +43,12 @@ def export(file: Path, inventory: Path, passphrase: str | None, dry_run: bool, y
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     try:
-        found = control_machine.collect(inventory, loaded, loaded.cluster)
+        archive = control_machine.collect(inventory, loaded, loaded.cluster)
     except OSError as error:
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
-    held = control_machine.summary(found, inventory, loaded)
+    held = control_machine.summary(archive, inventory, loaded)
     after = f"On the other machine: mesosctl state import {file.name}"
-    return save(file, found, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=after)
+    return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=after)
 
 
 @state.command("import")
@@ -72,12 +72,12 @@ def import_(
     """
     from mesosctl.operations.backup import control_machine
 
-    found, _ = opened(file, passphrase)
+    archive, _ = opened(file, passphrase)
     target = inventory or Path(os.environ.get(VARIABLE) or DEFAULT)
     try:
-        with nullcontext() if dry_run else control_machine.locked(found.cluster):
-            changes = list(control_machine.changes(found, target, accepted))
-            kept = control_machine.kept(found, target, [change.path for change in changes])
+        with nullcontext() if dry_run else control_machine.locked(archive.cluster):
+            changes = list(control_machine.changes(archive, target, accepted))
+            kept = control_machine.kept(archive, target, [change.path for change in changes])
             outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
             for path in kept:
                 click.echo(
@@ -86,20 +86,20 @@ def import_(
                 )
             if not changes:
                 click.echo(
-                    f"Nothing to change: this machine already has everything in {file}, made on {found.when} by "
-                    f"{found.by}"
+                    f"Nothing to change: this machine already has everything in {file}, made on {archive.when} by "
+                    f"{archive.by}"
                 )
                 if not dry_run:
-                    control_machine.remember(found)
+                    control_machine.remember(archive)
                 return ExitCode.OK
             show(
-                f"From {file}, made on {found.when} by {found.by}, for the cluster {found.cluster}:",
+                f"From {file}, made on {archive.when} by {archive.by}, for the cluster {archive.cluster}:",
                 (f"{change.path}  {change.what}" for change in changes),
             )
             if dry_run:
                 return ExitCode.CHANGES_PENDING
             agree("Write these files?", yes)
-            control_machine.apply(changes, found)
+            control_machine.apply(changes, archive)
     except OSError as error:
         raise MesosctlError(
             f"cannot be read or written: {error.strerror}", where=error.filename, fix="correct it, and run this again"

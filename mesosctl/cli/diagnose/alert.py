@@ -6,6 +6,7 @@ the fields of those classes.
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import asdict
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery
+from mesosctl.report import HostFailure
 from mesosctl.text import host_list
 
 
@@ -44,18 +46,25 @@ def send_test(inventory: Path, options: RunOptions) -> ExitCode:
     if run.report.interrupted:
         raise KeyboardInterrupt
     failures = {name: host.failure for name, host in run.report.hosts.items() if host.failure}
-    ok = not failures and all(each.delivered for each in deliveries)
+    is_ok = not failures and all(delivery.delivered for delivery in deliveries)
     if options.for_programs:
-        document = {"cluster": session.cluster.name, "ok": ok, "deliveries": [asdict(each) for each in deliveries]}
-        print_document(
-            {**document, "failures": {name: asdict(each) for name, each in failures.items()}}, options.output
-        )
-        return ExitCode.OK if ok else ExitCode.FAILED
-    for each in deliveries:
-        result = click.style("delivered", fg="green") if each.delivered else click.style("failed: ", fg="red")
-        click.echo(wrapped(f"{each.host}  {each.receiver:<7}  {result}{each.message}"))
+        document = {
+            "cluster": session.cluster.name,
+            "ok": is_ok,
+            "deliveries": [asdict(delivery) for delivery in deliveries],
+            "failures": {name: asdict(failure) for name, failure in failures.items()},
+        }
+        print_document(document, options.output)
+    else:
+        _show(deliveries, failures)
+        if not is_ok:
+            click.echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")
+    return ExitCode.OK if is_ok else ExitCode.FAILED
+
+
+def _show(deliveries: Sequence[alert_delivery.AlertDelivery], failures: Mapping[str, HostFailure]) -> None:
+    for delivery in deliveries:
+        result = click.style("delivered", fg="green") if delivery.delivered else click.style("failed: ", fg="red")
+        click.echo(wrapped(f"{delivery.host}  {delivery.receiver:<7}  {result}{delivery.message}"))
     for name, failure in failures.items():
         click.echo(wrapped(f"{name}  {click.style('not tested:', fg='red')} {failure.message}"))
-    if not ok:
-        click.echo("→ after a change of monitoring.alerts, run mesosctl bootstrap; then test again")
-    return ExitCode.OK if ok else ExitCode.FAILED

@@ -20,6 +20,9 @@ from mesosctl.text import host_list
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 
+Entry = dict[str, Any]
+"""The record of a run, or of a request to an API."""
+
 
 @click.command()
 @inventory_option
@@ -53,43 +56,73 @@ def audit(
     Masters, agents and Marathon log every change and refusal with login and address. These requests are read from the
     hosts and listed among the runs. Hosts that are down are named; with --requests or --login the exit code is then 1.
     """
-    if (run_id and (login or requests)) or (login and requests is False):
-        raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
+    _check_options(run_id, login, requests)
     cluster = load_inventory(inventory, require_secrets=False)
-    found = list(records(cluster))
+    entries = list(records(cluster))
     code = ExitCode.OK
     if everyone:
-        session = Session(inventory, options)
-        with session.run("audit") as run:
-            found = _joined(found, from_hosts(run))
-        code = exit_code(run.report)
-        _name_failures(run.report)
-    by_default = requests is None and not (options.for_programs or run_id) and logins.are_used(cluster)
-    if requests or login or by_default:
-        logged, is_complete = _requests(inventory, options, last, login, required=bool(requests or login))
-        found = sorted([*([] if login else found), *logged], key=lambda record: record.get("time", "").rstrip("Z"))
-        code = ExitCode.FAILED if (requests or login) and not is_complete else code
+        entries, code = _with_runs_of_hosts(entries, Session(inventory, options))
+
+    needs_requests = bool(requests or login)
+    is_table = not (options.for_programs or run_id)
+    if needs_requests or (requests is None and is_table and logins.are_used(cluster)):
+        logged, is_complete = _requests(inventory, options, last, login, required=needs_requests)
+        entries = sorted(logged if login else [*entries, *logged], key=_time)
+        if needs_requests and not is_complete:
+            code = ExitCode.FAILED
+
     if run_id:
-        found = [record for record in found if run_id in (record["run"], _short(record["run"]))]
-        if not found:
-            fix = "" if everyone else "add --all to ask the hosts too"
-            raise UsageError(f"the audit log has no run {run_id} of {cluster.name}", fix=fix)
-    found = found[-last:]
+        entries = _of_run(entries, run_id, cluster.name, asked_hosts=everyone)
+    entries = entries[-last:]
+
     if options.for_programs:
-        print_document(found, options.output)
+        print_document(entries, options.output)
     elif run_id:
-        _show(found[0])
-    elif found:
-        rows = [COLUMNS, *(_row(record) if "run" in record else _request_row(record) for record in found)]
-        table(rows if any(row[-1] for row in rows[1:]) else [row[:-1] for row in rows])
+        _show(entries[0])
     else:
-        click.echo(f"no requests of {login}" if login else f"no runs on {cluster.name} yet", err=True)
+        _list(entries, if_empty=f"no requests of {login}" if login else f"no runs on {cluster.name} yet")
     return code
+
+
+def _check_options(run_id: str | None, login: str | None, requests: bool | None) -> None:
+    if (run_id and (login or requests)) or (login and requests is False):
+        raise UsageError("--login and --requests cannot be combined with --run or --no-requests")
+
+
+def _with_runs_of_hosts(own: list[Entry], session: Session) -> tuple[list[Entry], ExitCode]:
+    with session.run("audit") as run:
+        entries = _joined(own, from_hosts(run))
+    code = exit_code(run.report)
+    _name_failures(run.report)
+    return entries, code
+
+
+def _time(entry: Entry) -> str:
+    return str(entry.get("time", "")).rstrip("Z")
+
+
+def _of_run(entries: list[Entry], run_id: str, cluster: str, *, asked_hosts: bool) -> list[Entry]:
+    matching = [entry for entry in entries if run_id in (entry["run"], _short(entry["run"]))]
+    if not matching:
+        fix = "" if asked_hosts else "add --all to ask the hosts too"
+        raise UsageError(f"the audit log has no run {run_id} of {cluster}", fix=fix)
+    return matching
+
+
+def _list(entries: list[Entry], *, if_empty: str) -> None:
+    if not entries:
+        click.echo(if_empty, err=True)
+        return
+    rows = [_row(entry) if "run" in entry else _request_row(entry) for entry in entries]
+    if any(row[-1] for row in rows):
+        table([COLUMNS, *rows])
+    else:  # nothing has failed, so that column is left out
+        table([row[:-1] for row in (COLUMNS, *rows)])
 
 
 def _requests(
     inventory: Path, options: RunOptions, count: int, login: str | None, *, required: bool
-) -> tuple[list[dict[str, Any]], bool]:
+) -> tuple[list[Entry], bool]:
     """The requests that the hosts have logged, and whether all hosts have answered."""
     try:
         with Session(inventory, options).run("audit") as run:
@@ -110,7 +143,7 @@ def _name_failures(report: Report, consequence: str = "") -> None:
         click.echo(f"{name}: {consequence}{failure.cause}: {failure.message}", err=True)
 
 
-def _joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dict[str, Any]]:
+def _joined(own: list[Entry], others: list[Entry]) -> list[Entry]:
     """Merge this machine's runs with those that hosts recorded. Only the hosts know what a killed run has changed."""
     known = {record["run"]: record for record in own}
     for record in others:
@@ -118,7 +151,7 @@ def _joined(own: list[dict[str, Any]], others: list[dict[str, Any]]) -> list[dic
     return sorted(known.values(), key=lambda record: str(record.get("time", "")))
 
 
-def _show(record: dict[str, Any]) -> None:
+def _show(record: Entry) -> None:
     for key, value in record.items():
         if key != "changes":
             click.echo(f"{key + ':':<14}{_text(value)}")
@@ -128,7 +161,7 @@ def _show(record: dict[str, Any]) -> None:
             click.echo(f"  {resource}  on {host_list(hosts, 60)}")
 
 
-def _row(record: dict[str, Any]) -> tuple[str, ...]:
+def _row(record: Entry) -> tuple[str, ...]:
     return (
         record.get("time", "")[:16].replace("T", " "),
         _short(record["run"]),
@@ -141,7 +174,7 @@ def _row(record: dict[str, Any]) -> tuple[str, ...]:
     )
 
 
-def _request_row(request: dict[str, Any]) -> tuple[str, ...]:
+def _request_row(request: Entry) -> tuple[str, ...]:
     who = f"{request['login'] or '-'} from {request['address'] or '-'}"
     action = f"{request['service']}: {request['action']} {request['object']}"
     return (request["time"][:16].replace("T", " "), "", who, action, request["result"], "", "", "")

@@ -78,8 +78,8 @@ def exec_(command: tuple[str, ...], inventory: Path, stream: bool, dry_run: bool
 
 def _document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> dict[str, object]:
     def failure(host: str) -> dict[str, str] | None:
-        found = report.hosts[host].failure
-        return asdict(found) if found else None
+        host_failure = report.hosts[host].failure
+        return asdict(host_failure) if host_failure else None
 
     return {
         "cluster": report.cluster,
@@ -92,18 +92,9 @@ def _document(text: str, outcomes: Mapping[str, ExecResult], report: Report) -> 
 
 
 def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) -> None:
-    """Prints each distinct output once with its hosts, then the hosts where the command failed."""
-    groups: dict[tuple[int | None, tuple[str, ...]], list[str]] = {}
-    for name, outcome in outcomes.items():
-        groups.setdefault((outcome.status, tuple(outcome.lines)), []).append(name)
-    for (status, lines), hosts in groups.items() if outputs else ():
-        if status is not None or lines:
-            ended = "" if status == 0 else f" (exit status {status})"
-            click.echo(
-                click.style(f"== {host_list(hosts, 60)}{ended}", fg="green" if status == 0 else "red", bold=True)
-            )
-            for line in lines:
-                click.echo(line)
+    """Prints the hosts' outputs if `outputs` is set, then the hosts where the command failed."""
+    if outputs:
+        _show_outputs(outcomes)
     failed: dict[tuple[str, str], list[str]] = {}
     for name, host in report.hosts.items():
         if host.failure and not (outputs and host.failure.cause == EXIT_STATUS):
@@ -112,6 +103,20 @@ def _show(outcomes: Mapping[str, ExecResult], report: Report, *, outputs: bool) 
         click.echo(click.style(f"{host_list(hosts, 60)}: {what}", fg="red"), err=True)
         if fix:
             click.echo(f"  → {fix}", err=True)
+
+
+def _show_outputs(outcomes: Mapping[str, ExecResult]) -> None:
+    """Prints each distinct output once, with its hosts."""
+    groups: dict[tuple[int | None, tuple[str, ...]], list[str]] = {}
+    for name, outcome in outcomes.items():
+        groups.setdefault((outcome.status, tuple(outcome.lines)), []).append(name)
+    for (status, lines), hosts in groups.items():
+        if status is None and not lines:
+            continue
+        ended, colour = ("", "green") if status == 0 else (f" (exit status {status})", "red")
+        click.echo(click.style(f"== {host_list(hosts, 60)}{ended}", fg=colour, bold=True))
+        for line in lines:
+            click.echo(line)
 
 
 @click.command(short_help="Show the logs of a service from all its hosts.")

@@ -20,12 +20,14 @@ def explain(id: str | None) -> None:
     """
     rows = explanations.explain(id) if id else explanations.explanations()
     for number, (section, of_section) in enumerate(itertools.groupby(rows, lambda row: row.section)):
-        click.secho("\n" * bool(number) + section, bold=True)
+        if number > 0:
+            click.echo()
+        click.secho(section, bold=True)
         if id:
             for heading, text in (field for row in of_section for field in row.fields.items()):
                 _paragraph(f"{heading[0].upper()}{heading[1:]}: {text}")
         else:
-            _paragraph(", ".join(sorted({each for row in of_section for each in row.ids})))
+            _paragraph(", ".join(sorted({name for row in of_section for name in row.ids})))
 
 
 def _paragraph(text: str) -> None:

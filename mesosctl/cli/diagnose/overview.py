@@ -122,8 +122,8 @@ def _task_row(task: TaskOverview) -> tuple[str, ...]:
     since = age(time.time() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
     use = (
-        _fraction(name, each.used, each.allocated) if each.allocated or each.used else "-"
-        for name, each in amounts.items()
+        _fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"
+        for name, amount in amounts.items()
     )
     return (task.app or f"({task.framework})", task.short, task.host, task.state, health, since, *use)
 
@@ -132,7 +132,7 @@ def _fraction(resource: str, part: float | None, whole: float) -> str:
     """`0.25/2`, `96/512M`, `1.5/16G`."""
     largest = max(whole, part or 0)
     units = (("T", 2**20, 1), ("G", 2**10, 1), ("M", 1, 1 if (part or 0) < 10 else 0))
-    fitting = (each for each in units if largest >= each[1])
+    fitting = (unit for unit in units if largest >= unit[1])
     unit, size, digits = ("", 1, 2) if resource == "cpus" else next(fitting, units[-1])
-    first, second = (UNKNOWN if each is None else f"{round(each / size, digits):g}" for each in (part, whole))
+    first, second = (UNKNOWN if amount is None else f"{round(amount / size, digits):g}" for amount in (part, whole))
     return f"{first}/{second}{unit}"

@@ -31,8 +31,8 @@ def ssh(host: str, command: tuple[str, ...], inventory: Path) -> None:
     cluster = load_inventory(inventory, require_secrets=False)
     if not cluster.has_host(host):
         raise UsageError(f"the inventory has no host {host}", fix=f"known: {', '.join(h.name for h in cluster.hosts)}")
-    found = AnsibleInventory(cluster)
-    found.write_known_hosts()
-    line = [*found.ssh_command(cluster.host(host)), *command]
+    ansible = AnsibleInventory(cluster)
+    ansible.write_known_hosts()
+    line = [*ansible.ssh_command(cluster.host(host)), *command]
     sys.stdout.flush()
     os.execvp(line[0], line)

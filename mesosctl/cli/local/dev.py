@@ -56,14 +56,14 @@ def dev(context: click.Context, keep: bool, detach: bool, dry_run: bool) -> Exit
 @click.pass_context
 def stop(context: click.Context, dry_run: bool) -> ExitCode:
     """Stop the cluster and its apps."""
-    found = cluster.recorded()
-    if not found:
+    recorded = cluster.recorded()
+    if not recorded:
         click.echo("no cluster is running")
         return ExitCode.OK
     if dry_run or (context.parent and context.parent.params["dry_run"]):
-        return would("stop the cluster and its apps" + ("" if found.keep else ", and delete its state"))
-    cluster.stop(found)
-    click.echo("stopped" + ("; its state is kept" if found.keep else ""))
+        return would("stop the cluster and its apps" + ("" if recorded.keep else ", and delete its state"))
+    cluster.stop(recorded)
+    click.echo("stopped" + ("; its state is kept" if recorded.keep else ""))
     return ExitCode.OK
 
 

@@ -24,8 +24,8 @@ def example(name: str | None) -> None:
     For instance: mesosctl example web | mesosctl app run -
     """
     if name is None:
-        for each, what in EXAMPLES.items():
-            click.echo(f"{each:<11}{what}")
+        for example_name, what in EXAMPLES.items():
+            click.echo(f"{example_name:<11}{what}")
     elif name == "inventory":
         from mesosctl.inventory.example import EXAMPLE
 

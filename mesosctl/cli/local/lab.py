@@ -108,16 +108,16 @@ def up(
 @output_option
 def list_(output: str) -> None:
     """List the labs and their hosts."""
-    found = labs.labs()
+    existing = labs.labs()
     if output != "text":
-        print_document([_described(one) for one in found], output)
+        print_document([_described(one) for one in existing], output)
         return
     rows = [
         (one.name, host.name, host.address, one.image, one.release, _state(one, host))
-        for one in found
+        for one in existing
         for host in one.hosts
     ]
-    rows += [(one.name, "-", "-", "-", "-", "left over: mesosctl lab down") for one in found if not one.hosts]
+    rows += [(one.name, "-", "-", "-", "-", "left over: mesosctl lab down") for one in existing if not one.hosts]
     if not rows:
         click.echo("no labs", err=True)
         return
@@ -242,8 +242,8 @@ def _exists(name: str) -> bool:
 
 def _known(name: str, hosts: Sequence[str]) -> str:
     """The names of hosts of a lab. Raises UsageError if it lacks one."""
-    found = labs.find(name)
-    return ", ".join(found.host(host).name for host in hosts)
+    known = labs.find(name)
+    return ", ".join(known.host(host).name for host in hosts)
 
 
 @contextmanager

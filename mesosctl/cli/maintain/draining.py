@@ -47,13 +47,18 @@ def departure_options(host: str) -> Callable[[Function], Function]:
         is_flag=True,
         help=f"Delete the persistent volumes of {host} instead of moving them. Their apps start with empty ones.",
     )
-    return lambda function: force(
-        delete_volumes(dry_run_option(yes_option(timeout_option(host_options(connection_options(function))))))
-    )
+    options = (force, delete_volumes, dry_run_option, yes_option, timeout_option, host_options, connection_options)
+
+    def decorate(function: Function) -> Function:
+        for option in reversed(options):
+            function = option(function)
+        return function
+
+    return decorate
 
 
 def note_moves(plan: Moves | None) -> None:
-    """Put into the command's document what moves, and what is killed. Without a plan that is nothing."""
+    """Add the tasks that will be moved or killed to the command's document. Without a plan, the lists are empty."""
     outcome.note(apps=[], frameworks=plan.others if plan else [], job_runs=runs_document(plan))
     for move in plan.moves if plan else ():
         item = outcome.add("apps", id=move.app, instances=move.instances, tasks=move.tasks, killed=bool(move.killed))
@@ -98,6 +103,22 @@ def show_departure(plan: Departure, session: Session) -> None:
     host, name = plan.host, plan.host.name
     outcome.note(cluster=session.cluster.name, host=name, roles=sorted(host.roles), force=plan.force)
     outcome.note(zookeeper_members=list(plan.zookeeper_members))
+    _show_workloads(plan)
+    if host.has(Role.ZOOKEEPER):
+        click.echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
+    if host.has(Role.INGRESS):
+        click.echo(f"  {name} will no longer serve apps: take {host.address} out of their DNS records first")
+    if plan.force:
+        click.echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
+    else:
+        click.echo(f"  {name}: everything that mesosctl installed will be removed, with all data and logs")
+    _show_revocation(name, revoked_with(session.cluster, host))
+    lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
+    click.echo(f"  {session.cluster.path.name}: {name} will be deleted{lost}")
+
+
+def _show_workloads(plan: Departure) -> None:
+    host, name = plan.host, plan.host.name
     note_moves(plan.moves)
     if plan.moves:
         show_moves(plan.moves, except_for=plan.volumes.moved_apps)
@@ -108,22 +129,16 @@ def show_departure(plan: Departure, session: Session) -> None:
     outcome.note(**holdings_document(plan.holdings), **volumes_document(plan.volumes))
     for line in (*task_lines(plan.unplanned_tasks), *volume_lines(plan)):
         click.echo(line)
-    if host.has(Role.ZOOKEEPER):
-        click.echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
-    if host.has(Role.INGRESS):
-        click.echo(f"  {name} will no longer serve apps: take {host.address} out of their DNS records first")
-    if plan.force:
-        click.echo(f"  {name} will not be contacted; its tasks will be replaced immediately")
-    else:
-        click.echo(f"  {name}: everything that mesosctl installed will be removed, with all data and logs")
-    revoked = revoked_with(session.cluster, host)
+
+
+def _show_revocation(name: str, revoked: Revoked | None) -> None:
     outcome.note(revoked=asdict(revoked) if revoked else None)
-    if revoked and (what := _revoked_items(revoked)):
+    if not revoked:
+        return
+    if what := _revoked_items(revoked):
         click.echo(f"  {name}: {what} will be revoked")
-    if revoked and revoked.needs_rotation:
+    if revoked.needs_rotation:
         click.echo(f"  {name} held secrets that other hosts also use; they will stay valid until `secure --rotate`")
-    lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
-    click.echo(f"  {session.cluster.path.name}: {name} will be deleted{lost}")
 
 
 def show_departed(cluster: Cluster, name: str, result: str) -> None:

@@ -95,7 +95,8 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
     yield "The hosts will be handled in this order, unless the leaders change:"
     for turn in plan.turns:
         is_canary = turn is plan.turns[0] and len(plan.turns) > 1 and not plan.is_resumed
-        yield f"  {click.style(turn.host.name, bold=True)}{' (canary)' * is_canary}: {_work(turn)}"
+        mark = " (canary)" if is_canary else ""
+        yield f"  {click.style(turn.host.name, bold=True)}{mark}: {_work(turn)}"
         yield from (f"    {line}" for line in _effects(turn, cluster))
     if (size := min(plan.batch_size, sum(not is_server(turn.host) for turn in plan.turns[1:]))) > 1:
         yield f"Up to {size} agents will be handled at a time, if the others have room for their tasks."
@@ -104,7 +105,7 @@ def _plan_lines(plan: PatchPlan, cluster: Cluster) -> Iterator[str]:
 def _work(turn: Turn) -> str:
     needs = turn.needs
     if not needs.updates:
-        reason = f" ({needs.reboot})" * (needs.reboot != ON_REQUEST)
+        reason = "" if needs.reboot == ON_REQUEST else f" ({needs.reboot})"
         return f"reboot{reason}" if needs.reboot else "return its agent to service"
     updates = f"{plural(len(needs.updates), 'update')} ({some(needs.updates, 'packages')})"
     return f"{updates}, then a reboot" + ("" if needs.reboot else " if needed")
@@ -115,7 +116,7 @@ def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
     if turn.moves:
         for move in turn.moves.moves:
             if move.killed:
-                share = f": {move.killed} of {move.instances} instances" * (move.killed < move.instances)
+                share = f": {move.killed} of {move.instances} instances" if move.killed < move.instances else ""
                 yield f"{move.app}{share} {down} during the reboot, because {move.reason}"
         yield from unmoved_lines(turn.moves)
     elif turn.host.has(Role.AGENT):

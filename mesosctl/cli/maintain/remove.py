@@ -40,7 +40,9 @@ def remove(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
-    operation = Remove(host_named(session.cluster, host), force, timeout, delete_volumes, meter)
+    operation = Remove(
+        host_named(session.cluster, host), force=force, timeout=timeout, delete_volumes=delete_volumes, meter=meter
+    )
     outcome.note(cluster=session.cluster.name, host=host)
     session.perform(operation, yes=yes, dry_run=dry_run, show=lambda plan: show_departure(plan, session))
     if dry_run:
@@ -87,7 +89,9 @@ def replace(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
-    removal = Remove(host_named(session.cluster, old), force, timeout, delete_volumes, meter)
+    removal = Remove(
+        host_named(session.cluster, old), force=force, timeout=timeout, delete_volumes=delete_volumes, meter=meter
+    )
     operation = Replace(session.cluster, removal, new)
     outcome.note(cluster=session.cluster.name, host=old)
     done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)

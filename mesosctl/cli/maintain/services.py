@@ -46,14 +46,14 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     code = session.apply(operation, yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
-    found = status_table.ask(session)
+    status = status_table.ask(session)
     patience = time.monotonic() + READY_TIMEOUT
-    while found.trouble and not found.disasters and time.monotonic() < patience:
+    while status.trouble and not status.disasters and time.monotonic() < patience:
         time.sleep(1)  # a new leader of Marathon subscribes a moment later
-        found = status_table.ask(session)
+        status = status_table.ask(session)
     if not options.for_programs:
-        status_table.show(session, found)
-    return ExitCode.OK if found.green else ExitCode.FAILED
+        status_table.show(session, status)
+    return ExitCode.OK if status.green else ExitCode.FAILED
 
 
 @click.command(short_help="Stop the services of the cluster.")

@@ -25,13 +25,13 @@ class ChangeOnHosts:
 
 def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool) -> Iterator[str]:
     """The changes of a report as lines of text. `titles` has the title of each stage by name, in the stages' order."""
-    found = grouped(report, diffs=diffs)
+    by_stage = grouped(report, diffs=diffs)
     # A stage that the run has added, such as a server joining the ensemble, keeps its place.
-    in_order = (stage for stage in titles if stage in found)
-    for stage in [next(in_order) if stage in titles else stage for stage in found]:
+    in_order = (stage for stage in titles if stage in by_stage)
+    for stage in [next(in_order) if stage in titles else stage for stage in by_stage]:
         yield ""
         yield click.style(f"{titles.get(stage, stage)} ({stage})", bold=True)
-        for change in found[stage]:
+        for change in by_stage[stage]:
             yield f"  {_headline(change, width)}"
             if diffs and change.result.diff:
                 yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())

@@ -42,8 +42,14 @@ def ownerless_lines(volumes: Iterable[Volume]) -> Iterator[str]:
 def note_losses(losses: Losses) -> None:
     """Put the same into the command's document."""
     volumes = [
-        {"app": each.app, "host": each.host, "id": each.id, "path": each.path, "trash": each.host in losses.trash}
-        for each in losses.volumes
+        {
+            "app": volume.app,
+            "host": volume.host,
+            "id": volume.id,
+            "path": volume.path,
+            "trash": volume.host in losses.trash,
+        }
+        for volume in losses.volumes
     ]
     note_ending(losses.tasks)
     outcome.note(released_volumes=volumes, unasked_agents=list(losses.unasked))

@@ -28,17 +28,17 @@ WIDTHS = (12, 0)
 
 def ask(session: Session) -> ClusterStatus:
     with session.run("status") as run:
-        found = with_disasters(run, gather(run))
+        status = with_disasters(run, gather(run))
     if run.report.interrupted:
         raise KeyboardInterrupt
-    return found
+    return status
 
 
-def show(session: Session, found: ClusterStatus) -> None:
-    if control_machine.misleads(found.out_of_date):
-        lines = [*_out_of_date(found), f"status {session.cluster.name}: unknown"]
+def show(session: Session, status: ClusterStatus) -> None:
+    if control_machine.misleads(status.out_of_date):
+        lines = [*_out_of_date(status), f"status {session.cluster.name}: unknown"]
     else:
-        lines = [*_table(found.hosts), *_failures(found.hosts), *_verdict(session, found)]
+        lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(session, status)]
     for line in lines:
         click.echo(wrapped(line))
 
@@ -81,7 +81,9 @@ def _restarts(service: ServiceState) -> str:
 
 def _mode(host: HostStatus, service: str) -> str:
     """The last columns of a service: its mode, and for ZooKeeper the number of clients."""
-    standing = next((host.standings.get(each.role) for each in COMPONENTS if each.service == service), None)
+    standing = next(
+        (host.standings.get(component.role) for component in COMPONENTS if component.service == service), None
+    )
     if not standing:
         return ""
     first, *others = standing.columns
@@ -98,26 +100,26 @@ def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
                 yield f"  → {failure.fix}"
 
 
-def _verdict(session: Session, found: ClusterStatus) -> Iterator[str]:
+def _verdict(session: Session, status: ClusterStatus) -> Iterator[str]:
     yield ""
-    unasked = frozenset(host.host for host in found.hosts if host.failure)
+    unasked = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
-        if health := found.healths.get(component.probe.summary_key):
+        if health := status.healths.get(component.probe.summary_key):
             yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
-    for disaster in found.disasters:
+    for disaster in status.disasters:
         yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
         yield f"  → {disaster.fix}"
-    yield from app_lines(found)
-    yield from certificate_lines(session.cluster, found)
-    yield from versions.present(session.cluster, found.hosts)
-    yield from versions.unfinalized(found.hosts)
+    yield from app_lines(status)
+    yield from certificate_lines(session.cluster, status)
+    yield from versions.present(session.cluster, status.hosts)
+    yield from versions.unfinalized(status.hosts)
     overall = (
-        click.style("green", fg="green", bold=True) if found.green else click.style("not green", fg="red", bold=True)
+        click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
     )
     if ports := unprotected_ports(session):
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
-    yield from _out_of_date(found) if found.out_of_date else login_lines(session.cluster)
-    if not found.green:
+    yield from _out_of_date(status) if status.out_of_date else login_lines(session.cluster)
+    if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
     yield f"status {session.cluster.name}: {overall}"
 
@@ -136,10 +138,10 @@ def login_lines(cluster: Cluster) -> Iterator[str]:
         yield f"Browsers trust the pages once you import {state.authorities}"
 
 
-def _description(found: Description, unasked: frozenset[str]) -> str:
-    silent = [name for name in found.missing if name in unasked]
-    absent = [name for name in found.missing if name not in unasked]
-    parts = [click.style(found.verdict, fg=COLOURS[found.level], bold=True), *found.details]
+def _description(description: Description, unasked: frozenset[str]) -> str:
+    silent = [name for name in description.missing if name in unasked]
+    absent = [name for name in description.missing if name not in unasked]
+    parts = [click.style(description.verdict, fg=COLOURS[description.level], bold=True), *description.details]
     parts += [f"not participating: {host_list(absent, 60)}"] if absent else []
     parts += [f"did not respond: {host_list(silent, 60)}"] if silent else []
-    return "; ".join([*parts, click.style(found.trouble, fg="red")] if found.trouble else parts)
+    return "; ".join([*parts, click.style(description.trouble, fg="red")] if description.trouble else parts)

@@ -67,8 +67,13 @@ def _host_document(host: HostReport) -> dict[str, Any]:
                 "stage": stage.stage,
                 "seconds": round(stage.seconds, 3),
                 "results": [
-                    {"resource": one.resource, "status": str(one.status), "message": one.message, "diff": one.diff}
-                    for one in stage.results
+                    {
+                        "resource": result.resource,
+                        "status": str(result.status),
+                        "message": result.message,
+                        "diff": result.diff,
+                    }
+                    for result in stage.results
                 ],
             }
             for stage in host.stages
@@ -82,28 +87,28 @@ def lines(report: Report, width: int, height: int) -> list[str]:
     room = height - 1 - len(head)
     counts, notes = _counts(report, width), _notes(report, width)
     stopped = _stopped(report, width)
-    found = [*counts, *_failures(report, width), *stopped, *notes]
-    if len(found) > room:
-        found = _cut([*_kinds_of_failures(report, width), *stopped, *notes, *counts], room)
-    return [*head, *found]
+    body = [*counts, *_failures(report, width), *stopped, *notes]
+    if len(body) > room:
+        body = _cut([*_kinds_of_failures(report, width), *stopped, *notes, *counts], room)
+    return [*head, *body]
 
 
 def _headline(report: Report) -> str:
     failed = len(_failed(report))
     changes, pending = report.count(Status.CHANGED), report.count(Status.PENDING)
-    found = []
+    parts = []
     if report.interrupted:
-        found.append(click.style("interrupted", fg="red", bold=True))
+        parts.append(click.style("interrupted", fg="red", bold=True))
     if failed:
-        found.append(click.style(f"{failed} of {len(report.hosts)} hosts failed", fg="red", bold=True))
+        parts.append(click.style(f"{failed} of {len(report.hosts)} hosts failed", fg="red", bold=True))
     if pending:
-        found.append(click.style(f"{plural(pending, 'change')} pending", fg="yellow", bold=True))
+        parts.append(click.style(f"{plural(pending, 'change')} pending", fg="yellow", bold=True))
     elif changes:
-        found.append(click.style(plural(changes, "change"), bold=True))
-    elif not found:
-        found.append(click.style("nothing to change", fg="green", bold=True))
+        parts.append(click.style(plural(changes, "change"), bold=True))
+    elif not parts:
+        parts.append(click.style("nothing to change", fg="green", bold=True))
     where = "" if failed and not (changes or pending) else f" on {plural(len(report.hosts), 'host')}"
-    return f"{report.action} {report.cluster}: {', '.join(found)}{where} in {duration(report.seconds)}"
+    return f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {duration(report.seconds)}"
 
 
 def _counts(report: Report, width: int) -> list[str]:
@@ -129,15 +134,15 @@ def _failures(report: Report, width: int) -> list[str]:
     groups: dict[HostFailure, list[str]] = {}
     for name, failure in _failed(report):
         groups.setdefault(failure, []).append(name)
-    found = []
+    text = []
     for failure, hosts in groups.items():
         first, *rest = failure.message.splitlines() or [""]
         if len(rest) > MESSAGE_LINES:
             rest = ["…", *rest[-MESSAGE_LINES:]]
-        found += ["", _red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
-        found += [f"    {line}" for line in rest]
-        found += [f"  → {line}" for line in failure.fix.splitlines()]
-    return found
+        text += ["", _red(f"{host_list(hosts, width // 2)}: {failure.cause}: ") + first]
+        text += [f"    {line}" for line in rest]
+        text += [f"  → {line}" for line in failure.fix.splitlines()]
+    return text
 
 
 def _kinds_of_failures(report: Report, width: int) -> list[str]:
@@ -145,13 +150,13 @@ def _kinds_of_failures(report: Report, width: int) -> list[str]:
     groups: dict[tuple[str, str], list[tuple[str, HostFailure]]] = {}
     for name, failure in _failed(report):
         groups.setdefault((failure.cause, failure.fix), []).append((name, failure))
-    found = [""] if groups else []
+    text = [""] if groups else []
     for (cause, fix), members in groups.items():
         hosts = host_list([name for name, _ in members], width // 2)
         message, *_ = members[0][1].message.splitlines() or [""]
-        found.append(_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
-        found += [f"  → {line}" for line in fix.splitlines()]
-    return found
+        text.append(_red(f"{hosts}: {cause}: ") + (message if len(members) == 1 else f"e.g. {message}"))
+        text += [f"  → {line}" for line in fix.splitlines()]
+    return text
 
 
 def _failed(report: Report) -> list[tuple[str, HostFailure]]:
@@ -168,12 +173,16 @@ def _stopped(report: Report, width: int) -> list[str]:
     for name, host in report.hosts.items():
         if host.failure and host.failure.cause == "interrupted":
             last = host.stages[-1] if host.stages else None
-            begun = next((one.resource for one in last.results if one.status is Status.SKIPPED), "") if last else ""
+            begun = (
+                next((result.resource for result in last.results if result.status is Status.SKIPPED), "")
+                if last
+                else ""
+            )
             groups.setdefault(begun or (last.stage if last else "connecting"), []).append(name)
-    found = [f"  {host_list(hosts, width // 2)}: {step}" for step, hosts in groups.items()]
+    rows = [f"  {host_list(hosts, width // 2)}: {step}" for step, hosts in groups.items()]
     return [
         "",
-        *(["Stopped at:", *found] if found else []),
+        *(["Stopped at:", *rows] if rows else []),
         CONTINUE,
     ]
 
@@ -187,16 +196,16 @@ def _notes(report: Report, width: int) -> list[str]:
     for name, host in report.hosts.items():
         for note in host.notes:
             groups.setdefault(note, []).append(name)
-    found = [f"  {click.style(note, fg='yellow')}: {host_list(hosts, width // 2)}" for note, hosts in groups.items()]
-    return ["", "Notes:", *found] if found else []
+    rows = [f"  {click.style(note, fg='yellow')}: {host_list(hosts, width // 2)}" for note, hosts in groups.items()]
+    return ["", "Notes:", *rows] if rows else []
 
 
-def _cut(found: list[str], room: int) -> list[str]:
+def _cut(text: list[str], room: int) -> list[str]:
     """Truncate to a number of lines. The last one says how many are missing."""
-    if len(found) <= room:
-        return found
-    left = len(found) - room + 1
-    return [*found[: room - 1], f"… {left} more lines; --output json has all of them"]
+    if len(text) <= room:
+        return text
+    left = len(text) - room + 1
+    return [*text[: room - 1], f"… {left} more lines; --output json has all of them"]
 
 
 def duration(seconds: float) -> str:

@@ -67,7 +67,8 @@ def described(volume: StoredVolume) -> str:
     kind = f"trashed volume {volume.entry}" if volume.entry else f"volume {volume.container_path}".rstrip()
     size = "" if volume.used_bytes is None else f" ({used(volume)})"
     owner = volume.app or volume.id
-    return printable(f"{f'{owner}: ' * bool(owner)}{kind} on {volume.host}{size}")
+    text = f"{kind} on {volume.host}{size}"
+    return printable(f"{owner}: {text}" if owner else text)
 
 
 def used(volume: StoredVolume) -> str:
@@ -112,7 +113,7 @@ def volume_document(volume: StoredVolume) -> dict[str, object]:
 def holdings_document(holdings: Sequence[Holdings]) -> dict[str, object]:
     """The fields `volumes` and `silent_agents` of a command's document."""
     return {
-        "volumes": [volume_document(each) for agent in holdings for each in (*agent.volumes, *agent.trash)],
+        "volumes": [volume_document(volume) for agent in holdings for volume in (*agent.volumes, *agent.trash)],
         "silent_agents": [{"host": agent.host, "error": agent.error.what} for agent in holdings if agent.error],
     }
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.upgrade.canary import CanaryFailure
@@ -20,6 +21,12 @@ from mesosctl.text import host_list, versions_text
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
 
 
+class _Build(NamedTuple):
+    version: str
+    release: str
+    """Tells the builds of one version apart."""
+
+
 def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     """The versions of Mesos and ZooKeeper, or each version with its hosts."""
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
@@ -30,7 +37,11 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"
     servers = {host.host: host.standings.get(Role.ZOOKEEPER) for host in hosts}
-    if serving := {name: it.version for name, it in servers.items() if isinstance(it, ZooKeeperMember) and it.version}:
+    if serving := {
+        name: server.version
+        for name, server in servers.items()
+        if isinstance(server, ZooKeeperMember) and server.version
+    }:
         yield f"Version of ZooKeeper: {versions_text(serving)}"
 
 
@@ -44,11 +55,12 @@ def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
         yield f"Upgrade{since}: mesosctl upgrade --finalize keeps it, mesosctl rollback undoes it"
 
 
-def forward(cluster: Cluster, plan: Report, found: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:
+def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:
     """The versions that an upgrade changes, a line each: `Mesos: 0.1.0 → 0.2.0`."""
     new = _pending(plan, f"link {CURRENT}")
-    yield from _mesos(found, {name: (re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new.items()})
-    yield from _zookeeper(found, new_zookeeper(cluster, plan))
+    builds = {name: _Build(re.sub(r"-[0-9a-f]{8}$", "", release), release) for name, release in new.items()}
+    yield from _mesos(statuses, builds)
+    yield from _zookeeper(statuses, new_zookeeper(cluster, plan))
     yield from _packages(packages)
 
 
@@ -59,13 +71,17 @@ def new_zookeeper(cluster: Cluster, plan: Report) -> dict[str, str]:
     return dict.fromkeys(_pending(plan, f"archive {HOME}"), version[0] if version else file)
 
 
-def way_back(found: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
+def way_back(statuses: Mapping[str, HostStatus], former: Former) -> Iterator[str]:
     """The same for a rollback."""
-    old = {name: (found[name].former_version, its) for name, its in former.releases.items() if its and name in found}
-    yield from _mesos(found, old)
-    yield from _zookeeper(found, former.zookeepers)
+    old = {
+        name: _Build(statuses[name].former_version, release)
+        for name, release in former.releases.items()
+        if release and name in statuses
+    }
+    yield from _mesos(statuses, old)
+    yield from _zookeeper(statuses, former.zookeepers)
     yield from _packages(former.packages)
-    lost = {name: each for name, host in former.packages.items() for each in host.versions if not each.wanted}
+    lost = {name: package for name, host in former.packages.items() for package in host.versions if not package.wanted}
     if lost:
         one = next(iter(lost.values()))
         yield f"{one.name} will stay at {one.installed}: the package sources no longer have the previous version"
@@ -77,18 +93,28 @@ def _pending(plan: Report, resource: str) -> dict[str, str]:
     return {name: result.subject for name, result in pending if result.resource == resource}
 
 
-def _mesos(found: Mapping[str, HostStatus], new: Mapping[str, tuple[str, str]]) -> Iterator[str]:
-    """`new` has version and release by host. Releases are named where the version stays: it is another build."""
-    old = {name: (found[name].version or "none", found[name].release or "none") for name in new if name in found}
-    changed = {name: new[name] for name in old if old[name][1] != new[name][1]}
-    build = any(old[name][0] == version for name, (version, _) in changed.items())
-    if changed:
-        yield _line("Mesos", {name: old[name][build] for name in changed}, {n: it[build] for n, it in changed.items()})
+def _mesos(statuses: Mapping[str, HostStatus], new: Mapping[str, _Build]) -> Iterator[str]:
+    """Releases are named where the version stays: it is another build."""
+    old = {name: _installed(statuses[name]) for name in new if name in statuses}
+    changed = [name for name in old if old[name].release != new[name].release]
+    if not changed:
+        return
+    if any(old[name].version == new[name].version for name in changed):
+        before = {name: old[name].release for name in changed}
+        after = {name: new[name].release for name in changed}
+    else:
+        before = {name: old[name].version for name in changed}
+        after = {name: new[name].version for name in changed}
+    yield _line("Mesos", before, after)
 
 
-def _zookeeper(found: Mapping[str, HostStatus], new: Mapping[str, str]) -> Iterator[str]:
+def _installed(host: HostStatus) -> _Build:
+    return _Build(host.version or "none", host.release or "none")
+
+
+def _zookeeper(statuses: Mapping[str, HostStatus], new: Mapping[str, str]) -> Iterator[str]:
     if new:
-        yield _line("ZooKeeper", {name: _serving(found.get(name)) for name in new}, new)
+        yield _line("ZooKeeper", {name: _serving(statuses.get(name)) for name in new}, new)
 
 
 def _serving(host: HostStatus | None) -> str:
@@ -99,11 +125,12 @@ def _serving(host: HostStatus | None) -> str:
 
 def _packages(packages: Versions) -> Iterator[str]:
     changes: dict[str, dict[str, PackageVersion]] = {}
-    for host, its in packages.items():
-        for each in its.changes:
-            changes.setdefault(each.name, {})[host] = each
+    for host, versions in packages.items():
+        for package in versions.changes:
+            changes.setdefault(package.name, {})[host] = package
     for name, hosts in changes.items():
-        old, new = ({host: each.installed for host, each in hosts.items()}, {h: e.wanted for h, e in hosts.items()})
+        old = {host: package.installed for host, package in hosts.items()}
+        new = {host: package.wanted for host, package in hosts.items()}
         yield _line("ZooKeeper" if name == PACKAGE else name, old, new)
 
 

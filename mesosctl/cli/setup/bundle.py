@@ -118,12 +118,18 @@ def create(
     if not path.absolute().parent.is_dir():
         raise RefusedError("the folder does not exist", where=str(path.parent), fix="create it, or choose another file")
     parts = path.with_name(f"{path.name}.parts")
-    wanted = [requirements.complete(cluster, each, packages) for each in wanted]
+    wanted = [requirements.complete(cluster, target, packages) for target in wanted]
     begun = time.monotonic()
     ticker = Ticker()
     try:
         with tempfile.TemporaryDirectory() if dry_run else nullcontext(str(parts)) as folder:
-            maker = creation.BundleMaker(cluster, wanted, [*images, *_images_of(apps)], Path(folder), repo_files)
+            maker = creation.BundleMaker(
+                cluster=cluster,
+                systems=wanted,
+                images=[*images, *_images_of(apps)],
+                folder=Path(folder),
+                repo_files=repo_files,
+            )
             maker.prepare(ticker)
         ticker.end()
         for line in _plan(maker):
@@ -154,15 +160,15 @@ def show(file: Path, files: bool, output: str) -> ExitCode:
     """Show what the bundle FILE contains."""
     from mesosctl.distribution.offline import contents
 
-    found = contents.read(file)
+    offline_bundle = contents.read(file)
     if output != "text":
-        print_document(_document(found), output)
+        print_document(_document(offline_bundle), output)
         return ExitCode.OK
-    for line in _lines(found):
+    for line in _lines(offline_bundle):
         click.echo(line)
     if files:
-        for name, each in sorted(found.manifest.files.items()):
-            click.echo(f"{each.sha256}  {each.size:>11}  {name}")
+        for name, entry in sorted(offline_bundle.manifest.files.items()):
+            click.echo(f"{entry.sha256}  {entry.size:>11}  {name}")
     return ExitCode.OK
 
 
@@ -175,9 +181,11 @@ def verify(file: Path) -> ExitCode:
     """
     from mesosctl.distribution.offline import contents
 
-    found = contents.read(file)
-    found.verify()
-    click.echo(f"{file} is complete: {plural(len(found.manifest.files), 'file')}, {found.size / 1e6:.0f} MB")
+    offline_bundle = contents.read(file)
+    offline_bundle.verify()
+    click.echo(
+        f"{file} is complete: {plural(len(offline_bundle.manifest.files), 'file')}, {offline_bundle.size / 1e6:.0f} MB"
+    )
     return ExitCode.OK
 
 
@@ -250,11 +258,11 @@ def _plan(maker: BundleMaker) -> Iterator[str]:
     yield f"A bundle for {maker.cluster.name} ({plural(len(maker.cluster.hosts), 'host')}):"
     for system in maker.systems:
         needed = maker.downloads[system.folder]
-        size = sum(each.size for each in needed)
+        size = sum(download.size for download in needed)
         yield f"  {system.name}: {plural(len(needed), 'package')} to download, {size / 1e6:.0f} MB"
         yield from _components(system)
-    for each in maker.tarballs():
-        yield f"  {each.title}"
+    for tarball in maker.tarballs():
+        yield f"  {tarball.title}"
     for name in maker.images:
         yield f"  image {name}"
 
@@ -264,16 +272,17 @@ def _components(system: TargetSystem) -> Iterator[str]:
         yield f"    {title}: {', '.join(names)}"
 
 
-def _lines(found: OfflineBundle) -> Iterator[str]:
-    manifest = found.manifest
-    yield f"{found.path}: {found.size / 1e6:.0f} MB, made for {manifest.cluster} on {manifest.created}"
+def _lines(offline_bundle: OfflineBundle) -> Iterator[str]:
+    manifest = offline_bundle.manifest
+    size = f"{offline_bundle.size / 1e6:.0f} MB"
+    yield f"{offline_bundle.path}: {size}, made for {manifest.cluster} on {manifest.created}"
     for system in manifest.systems:
         files = [file for name, file in manifest.files.items() if name.startswith(f"{system.folder}/")]
         yield f"  {system.name}: {plural(len(files) - 1, 'package')}, {_size(files)}"
         yield from _components(system)
-    for each in manifest.runtimes:
-        python, size = f"{each.python[0]}.{each.python[1]}", _size([manifest.files[each.file]])
-        yield f"  Mesos and Marathon of mesosctl {each.version} for Python {python}, {size}"
+    for runtime in manifest.runtimes:
+        python, size = f"{runtime.python[0]}.{runtime.python[1]}", _size([manifest.files[runtime.file]])
+        yield f"  Mesos and Marathon of mesosctl {runtime.version} for Python {python}, {size}"
     for name, file in manifest.files.items():
         if name.startswith("tarballs/"):
             yield f"  tarball {name.partition('/')[2]}, {_size([file])}"
@@ -285,7 +294,11 @@ def _size(files: Sequence[BundledFile]) -> str:
     return f"{sum(file.size for file in files) / 1e6:.0f} MB"
 
 
-def _document(found: OfflineBundle) -> dict[str, object]:
+def _document(offline_bundle: OfflineBundle) -> dict[str, object]:
     import msgspec
 
-    return {"file": str(found.path), "size": found.size, **msgspec.to_builtins(found.manifest)}
+    return {
+        "file": str(offline_bundle.path),
+        "size": offline_bundle.size,
+        **msgspec.to_builtins(offline_bundle.manifest),
+    }

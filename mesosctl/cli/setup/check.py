@@ -50,23 +50,23 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     """
     session = Session(inventory, options, bundle=bundle)
     session.expect_question(answered=not fix or yes or dry_run)
-    found, facts = _look(session)
-    if fix and (step := repair.step(session.cluster, facts, found)):
+    findings, facts = _look(session)
+    if fix and (step := repair.step(session.cluster, facts, findings)):
         if not options.for_programs:
-            _show(session, found)
-        question = f"Fix this on {len(_hosts(found))} hosts?"
+            _show(session, findings)
+        question = f"Fix this on {len(_hosts(findings))} hosts?"
         operation = StepsOperation(action="check --fix", steps=[step], question=question)
         report = session.perform(operation, yes=yes, dry_run=dry_run).report
         if dry_run:
             return session.finish(report)
         if report and report.interrupted:
             return ExitCode.INTERRUPTED
-        found, _ = _look(session)
+        findings, _ = _look(session)
     if options.for_programs:
-        print_document(_document(session, found), options.output)
+        print_document(_document(session, findings), options.output)
     else:
-        _show(session, found)
-    return ExitCode.OK if _passed(found) else ExitCode.FAILED
+        _show(session, findings)
+    return ExitCode.OK if _passed(findings) else ExitCode.FAILED
 
 
 def _look(session: Session) -> tuple[Sequence[CheckResult], Mapping[str, Facts]]:
@@ -74,38 +74,42 @@ def _look(session: Session) -> tuple[Sequence[CheckResult], Mapping[str, Facts]]
     return checked.results, checked.facts
 
 
-def _hosts(found: Sequence[CheckResult]) -> list[str]:
+def _hosts(findings: Sequence[CheckResult]) -> list[str]:
     """The hosts that findings are about, each once."""
-    return [host for host in dict.fromkeys(finding.host for finding in found) if host]
+    return [host for host in dict.fromkeys(finding.host for finding in findings) if host]
 
 
-def _passed(found: Sequence[CheckResult]) -> bool:
-    return all(finding.severity is not CheckSeverity.ERROR for finding in found)
+def _passed(findings: Sequence[CheckResult]) -> bool:
+    return all(finding.severity is not CheckSeverity.ERROR for finding in findings)
 
 
-def _document(session: Session, found: Sequence[CheckResult]) -> dict[str, object]:
-    return {"cluster": session.cluster.name, "ok": _passed(found), "findings": [asdict(finding) for finding in found]}
+def _document(session: Session, findings: Sequence[CheckResult]) -> dict[str, object]:
+    return {
+        "cluster": session.cluster.name,
+        "ok": _passed(findings),
+        "findings": [asdict(finding) for finding in findings],
+    }
 
 
-def _show(session: Session, found: Sequence[CheckResult]) -> None:
+def _show(session: Session, findings: Sequence[CheckResult]) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
-    for line in _lines(found, width, verbose=session.options.verbose):
+    for line in _lines(findings, width, verbose=session.options.verbose):
         click.echo(line)
-    counts = {severity: sum(finding.severity is severity for finding in found) for severity in CheckSeverity}
-    if counts[CheckSeverity.OK] < len(found):
+    counts = {severity: sum(finding.severity is severity for finding in findings) for severity in CheckSeverity}
+    if counts[CheckSeverity.OK] < len(findings):
         click.echo("\nFor more about a check: mesosctl explain ID")
-    hosts = len(_hosts(found))
-    word, colour = ("passed", "green") if _passed(found) else ("failed", "red")
+    hosts = len(_hosts(findings))
+    word, colour = ("passed", "green") if _passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
     told = f"{plural(counts[CheckSeverity.ERROR], 'error')}, {plural(counts[CheckSeverity.WARNING], 'warning')}"
     click.echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
 
 
-def _lines(found: Sequence[CheckResult], width: int, *, verbose: bool) -> Iterator[str]:
+def _lines(findings: Sequence[CheckResult], width: int, *, verbose: bool) -> Iterator[str]:
     """The lines of a report. What is the same on several hosts is shown once. Passed checks are counted, or listed with
     `verbose`."""
     for item in CHECKS:
-        of_check = [finding for finding in found if finding.check == item.id]
+        of_check = [finding for finding in findings if finding.check == item.id]
         groups: dict[tuple[CheckSeverity, str, str], list[str]] = {}
         for finding in of_check:
             groups.setdefault((finding.severity, finding.message, finding.fix), []).append(finding.host)

@@ -97,16 +97,10 @@ def init(
     from mesosctl.model import Role
 
     listed = {role: by_role[role] for role in Role if by_role.get(role)}
-    if existing and listed:
-        raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
-    if not (hosts or listed):
-        raise click.UsageError("Missing argument 'HOST...'.")
-    if domains and (existing or is_open):
-        raise UsageError(
-            f"--domain needs the certificate authority of a secured cluster, which --{'from' if existing else 'open'} "
-            "does not set up",
-            fix="leave out one of the two options",
-        )
+    _check_init_options(
+        has_hosts=bool(hosts), has_roles=bool(listed), has_domains=bool(domains), existing=existing, is_open=is_open
+    )
+
     key_file = key_file and key_file.absolute()
     done = ExitCode.OK
     if dry_run and output != "-":
@@ -118,6 +112,7 @@ def init(
         given = ctx.get_parameter_source("name") is not click.core.ParameterSource.DEFAULT
         options = RunOptions(ask_login=ask_login, ask_sudo=ask_sudo)
         return take_over(hosts, name if given else None, key_file, output, options) or done
+
     if ask_login or ask_sudo:
         raise UsageError("a password is only needed with --from; otherwise no host is contacted")
     given_hosts, roles = with_roles(hosts, listed)
@@ -128,6 +123,19 @@ def init(
     write_new(Path(output), text)
     click.echo(f"{output} written; next: mesosctl bootstrap {output}")
     return ExitCode.OK
+
+
+def _check_init_options(*, has_hosts: bool, has_roles: bool, has_domains: bool, existing: bool, is_open: bool) -> None:
+    if existing and has_roles:
+        raise UsageError("--from reads the roles from the hosts", fix="give the hosts as arguments")
+    if not (has_hosts or has_roles):
+        raise click.UsageError("Missing argument 'HOST...'.")
+    if has_domains and (existing or is_open):
+        option = "--from" if existing else "--open"
+        raise UsageError(
+            f"--domain needs the certificate authority of a secured cluster, which {option} does not set up",
+            fix="leave out one of the two options",
+        )
 
 
 @click.command(short_help="Check an inventory and report all problems at once.")
@@ -186,16 +194,16 @@ def inventory(inventory: Path, ansible: bool, name: str | None) -> None:
     if not ansible:
         raise UsageError("the format is missing", fix="add --ansible")
     cluster = load_inventory(inventory, require_secrets=False)
-    found = AnsibleInventory(cluster)
+    ansible_inventory = AnsibleInventory(cluster)
     if name is not None:
         try:
             host = cluster.host(name)
         except KeyError:
             raise UsageError(f"the inventory has no host {name}") from None
-        print_document(found.variables(host), "json")
+        print_document(ansible_inventory.variables(host), "json")
         return
-    found.write_known_hosts()
-    print_document(found.document(), "json")
+    ansible_inventory.write_known_hosts()
+    print_document(ansible_inventory.document(), "json")
 
 
 def _effective_settings(loaded: Loaded) -> list[EffectiveSetting]:
@@ -219,9 +227,9 @@ def _print_settings(settings: Sequence[EffectiveSetting]) -> None:
 
 def _summary(inventory: Path, loaded: Loaded) -> str:
     counts = ", ".join(
-        f"{len(found)} {word}{'' if len(found) == 1 else 's'}"
-        for found, word in ((loaded.errors, "error"), (loaded.warnings, "warning"))
-        if found
+        f"{len(problems)} {word}{'' if len(problems) == 1 else 's'}"
+        for problems, word in ((loaded.errors, "error"), (loaded.warnings, "warning"))
+        if problems
     )
     if loaded.cluster is None:
         return f"{inventory}: {counts}"

@@ -127,7 +127,9 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
             click.echo("no proxy is declared or set")
         _print_overrides(overrides)
         _print_failures(run.report)
-    fine = all(setting.as_declared for found in settings.values() for setting in found) and not any(overrides.values())
+    fine = all(setting.as_declared for of_host in settings.values() for setting in of_host) and not any(
+        overrides.values()
+    )
     return exit_code(run.report) or (ExitCode.OK if fine else ExitCode.FAILED)
 
 
@@ -145,17 +147,17 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
     """
     session = Session(inventory, options)
     wanted = [_checked(url) for url in urls] or proxy_routes.addresses(session.cluster)
-    found: dict[str, tuple[frozenset[str], list[Route]]] = {}
+    routes_by_host: dict[str, tuple[frozenset[str], list[Route]]] = {}
     trials: dict[str, list[ProxyTrial]] = {}
     overrides: dict[str, list[ProxyOverride]] = {}
     with session.run("proxy test") as run:
-        found = proxy_routes.gather(run, wanted)
+        routes_by_host = proxy_routes.gather(run, wanted)
         trials, overrides = proxy_trial.gather(run), proxy_overrides.gather(run)
-    routes = {host: of_host for host, (_, of_host) in found.items()}
+    routes = {host: of_host for host, (_, of_host) in routes_by_host.items()}
     if options.for_programs:
         _print_document(session, run.report, hosts=routes, trials=trials, overrides=overrides)
     else:
-        for line in _tables(found):
+        for line in _tables(routes_by_host):
             click.echo(line)
         for hosts, trial in grouped(trials):
             _print_finding(hosts, trial, TRIAL_COLOURS.get(trial.result, "yellow"))
@@ -236,10 +238,10 @@ def _value(head: str, value: str, width: int, mark: str) -> Iterator[str]:
     yield from (f"{'':<{len(head)}}{line}" for line in lines[1:])
 
 
-def _tables(found: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
+def _tables(routes_by_host: Mapping[str, tuple[frozenset[str], list[Route]]]) -> Iterator[str]:
     """A table for each group of hosts with the same routes."""
     groups: dict[tuple[frozenset[str], tuple[Route, ...]], list[str]] = {}
-    for host, (installed, routes) in found.items():
+    for host, (installed, routes) in routes_by_host.items():
         groups.setdefault((installed, tuple(routes)), []).append(host)
     for (installed, ways), hosts in groups.items():
         yield click.style(host_list(hosts, 80), bold=True)
@@ -261,6 +263,10 @@ def _table(routes: Sequence[Route], tools: Sequence[str]) -> Iterator[str]:
     for address in addresses:
         row = (_cell(cells.get((tool, address))) for tool in tools)
         yield f"  {address:<{first}}{''.join(row)}".rstrip()
+    yield from _legend(routes)
+
+
+def _legend(routes: Sequence[Route]) -> Iterator[str]:
     proxies = sorted({route.via for route in routes if route.via})
     if proxies:
         yield f"  proxy: {', '.join(proxies)}"

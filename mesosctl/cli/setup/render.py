@@ -15,6 +15,7 @@ from mesosctl.cli.common import dry_run_option, inventory_option, output_option,
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
+from mesosctl.model import Cluster
 from mesosctl.tasks import rendered
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.safety_checks.authority import has_secrets
@@ -51,27 +52,38 @@ def render(directory: Path, inventory: Path, family: str, force: bool, dry_run: 
         _prepare(directory, force)
     if dry_run:
         return would(f"write {count} files for {len(trees)} hosts to {directory}", output)
-    for host, files in trees.items():
-        own = [file for file in files if shared.get(file.path) != file]
-        _write(f"{directory}/{host}", own, shared.keys() - {file.path for file in own})
-    if shared or (directory / SHARED).is_dir():
-        paths = {file.path for files in trees.values() for file in files}
-        _write(f"{directory}/{SHARED}", shared.values(), paths - shared.keys())
-    if cluster.secure and not has_secrets(cluster):
-        click.echo(
-            "warning: this machine has no certificates and passwords yet; the files contain placeholders", err=True
-        )
-    for warning in proxy.warnings(cluster):
-        click.echo(f"warning: {warning}", err=True)
+
+    _write_trees(directory, trees, shared)
+    _warn(cluster)
     if output != "text":
-        found = {host: [file.path for file in files] for host, files in trees.items()}
-        document = {"directory": str(directory), "family": family, "files": found, "shared": list(shared)}
+        paths = {host: [file.path for file in files] for host, files in trees.items()}
+        document = {"directory": str(directory), "family": family, "files": paths, "shared": list(shared)}
         print_document(document, output)
     else:
         click.echo(f"{count} files for {len(trees)} hosts were written to {directory}")
         if shared:
             click.echo(f"large files that are the same on all hosts are in {directory / SHARED}")
     return ExitCode.OK
+
+
+def _write_trees(
+    directory: Path, trees: Mapping[str, Sequence[rendered.Rendered]], shared: Mapping[str, rendered.Rendered]
+) -> None:
+    for host, files in trees.items():
+        own = [file for file in files if shared.get(file.path) != file]
+        _write(f"{directory}/{host}", own, gone=shared.keys() - {file.path for file in own})
+    if shared or (directory / SHARED).is_dir():
+        paths = {file.path for files in trees.values() for file in files}
+        _write(f"{directory}/{SHARED}", shared.values(), gone=paths - shared.keys())
+
+
+def _warn(cluster: Cluster) -> None:
+    if cluster.secure and not has_secrets(cluster):
+        click.echo(
+            "warning: this machine has no certificates and passwords yet; the files contain placeholders", err=True
+        )
+    for warning in proxy.warnings(cluster):
+        click.echo(f"warning: {warning}", err=True)
 
 
 def _prepare(directory: Path, force: bool) -> None:
@@ -92,11 +104,11 @@ def _too_large_to_copy(trees: Mapping[str, Sequence[rendered.Rendered]]) -> dict
     """
     least = COPIES // (len(trees) or 1)
     counts = Counter(file for files in trees.values() for file in files if len(file.content) > least)
-    found: dict[str, rendered.Rendered] = {}
+    shared: dict[str, rendered.Rendered] = {}
     for file, count in counts.items():
         if count > 1 and len(file.content) * count > COPIES:
-            found.setdefault(file.path, file)
-    return found
+            shared.setdefault(file.path, file)
+    return shared
 
 
 def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = ()) -> None:
@@ -120,8 +132,8 @@ def _write(root: str, files: Iterable[rendered.Rendered], gone: Iterable[str] = 
                     os.unlink(temporary)
                 _create(temporary, file)
                 os.replace(temporary, path)
-        for each in () if new else gone:
-            path = f"{root}{each}"
+        for obsolete in () if new else gone:
+            path = f"{root}{obsolete}"
             with suppress(FileNotFoundError, NotADirectoryError):
                 os.unlink(path)
     except OSError as error:

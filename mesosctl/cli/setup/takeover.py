@@ -78,19 +78,19 @@ def _cluster(name: str, given: Sequence[GivenHost], key_file: Path | None, path:
 
 def _survey(cluster: Cluster, options: RunOptions) -> tuple[Mapping[str, Survey], Report]:
     names = [host.name for host in cluster.hosts]
-    found: dict[str, Survey] = {}
+    surveys: dict[str, Survey] = {}
     with watch("init", names, [], options, quiet=True) as listener:
         run = Run(cluster, SshTransport(cluster), action="init", listener=listener)
         try:
             with run:
-                found = survey(run)
+                surveys = survey(run)
         except KeyboardInterrupt:
             run.report.interrupted = True
     for host in run.report.hosts.values():
         if host.failure and host.failure.cause == "host-key-unknown":
             fix = "log in once with ssh, and compare the fingerprint that it shows; then run this again"
             host.failure = HostFailure(cause=host.failure.cause, message=host.failure.message, fix=fix)
-    return found, run.report
+    return surveys, run.report
 
 
 def _tell(draft: Draft, others: Sequence[takeover.Other], given: Sequence[GivenHost], written: str) -> None:

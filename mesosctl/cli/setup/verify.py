@@ -41,7 +41,7 @@ WORDS = {PASSED: "passed", FAILED: "failed", NOT_APPLICABLE: "not applicable"}
 @inventory_option
 @click.option(
     "--role",
-    type=click.Choice([*(str(each) for each in Role), "slave"]),
+    type=click.Choice([*(str(role) for role in Role), "slave"]),
     help="Only the checks for hosts with this role.",
 )
 @click.option(
@@ -80,18 +80,18 @@ def verify(
     if junit and not junit.absolute().parent.is_dir():
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
     session = Session(inventory, options)
-    found = _look(session, Role.AGENT if role == "slave" else Role(role) if role else None, words, folders)
-    if not found:
+    findings = _look(session, Role.AGENT if role == "slave" else Role(role) if role else None, words, folders)
+    if not findings:
         raise MesosctlError(
             "no check matches the selection", fix="widen --limit, --role or -k; mesosctl verify -v lists all"
         )
     if options.for_programs:
-        print_document(_document(session.cluster.name, found), options.output)
+        print_document(_document(session.cluster.name, findings), options.output)
     else:
-        _show(session.cluster.name, found, verbose=options.verbose)
+        _show(session.cluster.name, findings, verbose=options.verbose)
     if junit:
-        write_junit(junit, session.cluster.name, found)
-    return ExitCode.OK if _holds(found) else ExitCode.FAILED
+        write_junit(junit, session.cluster.name, findings)
+    return ExitCode.OK if _holds(findings) else ExitCode.FAILED
 
 
 def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, ...]) -> list[VerifyResult]:
@@ -100,10 +100,10 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
 
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
-    found: list[VerifyResult] = []
+    findings: list[VerifyResult] = []
 
     def tell(finding: VerifyResult) -> None:
-        found.append(finding)
+        findings.append(finding)
         progress.update(1)
 
     with click.progressbar(
@@ -113,41 +113,43 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
         hidden=not lively(sys.stderr),
     ) as progress:
         run(session.cluster, Selection(hosts, role, words, folders), parallel=session.options.parallel, tell=tell)
-    return sorted(found, key=lambda finding: order.get(finding.host, len(order)))
+    return sorted(findings, key=lambda finding: order.get(finding.host, len(order)))
 
 
-def _outcomes(found: Sequence[VerifyResult]) -> list[CheckOutcome]:
-    return [outcome for finding in found for outcome in finding.outcomes]
+def _outcomes(findings: Sequence[VerifyResult]) -> list[CheckOutcome]:
+    return [outcome for finding in findings for outcome in finding.outcomes]
 
 
-def _holds(found: Sequence[VerifyResult]) -> bool:
-    return not any(finding.failure for finding in found) and all(each.status != FAILED for each in _outcomes(found))
+def _holds(findings: Sequence[VerifyResult]) -> bool:
+    return not any(finding.failure for finding in findings) and all(
+        check.status != FAILED for check in _outcomes(findings)
+    )
 
 
-def _document(cluster: str, found: Sequence[VerifyResult]) -> dict[str, object]:
+def _document(cluster: str, findings: Sequence[VerifyResult]) -> dict[str, object]:
     return {
         "cluster": cluster,
-        "ok": _holds(found),
-        "counts": _counts(found),
-        "promises": [asdict(each) for each in _outcomes(found)],
-        "failures": {finding.host: asdict(finding.failure) for finding in found if finding.failure},
+        "ok": _holds(findings),
+        "counts": _counts(findings),
+        "promises": [asdict(check) for check in _outcomes(findings)],
+        "failures": {finding.host: asdict(finding.failure) for finding in findings if finding.failure},
     }
 
 
-def _counts(found: Sequence[VerifyResult]) -> dict[str, int]:
-    outcomes = _outcomes(found)
-    return {status: sum(each.status == status for each in outcomes) for status in MARKS}
+def _counts(findings: Sequence[VerifyResult]) -> dict[str, int]:
+    outcomes = _outcomes(findings)
+    return {status: sum(check.status == status for check in outcomes) for status in MARKS}
 
 
-def _show(cluster: str, found: Sequence[VerifyResult], *, verbose: bool) -> None:
+def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> None:
     """Prints the failed checks of each host, or all checks, and then the verdict."""
-    width = max(len(finding.host) for finding in found)
-    for finding in found:
+    width = max(len(finding.host) for finding in findings)
+    for finding in findings:
         _show_place(finding, width, verbose=verbose)
-    counts = _counts(found)
+    counts = _counts(findings)
     verdict = click.style("passed", fg="green", bold=True)
     counted = ", ".join(f"{counts[status]} {word}" for status, word in WORDS.items())
-    unasked = sum(bool(finding.failure) for finding in found)
+    unasked = sum(bool(finding.failure) for finding in findings)
     if unasked:
         verdict = click.style("unknown", fg="yellow", bold=True)
         counted += f", {unasked} not checked"
@@ -168,7 +170,7 @@ def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:
     click.echo(f"{finding.host:<{width}}  {said}")
     if finding.failure and finding.failure.fix:
         click.echo(f"{'':<{width}}  → {finding.failure.fix}")
-    for each in finding.outcomes:
-        if verbose or each.status == FAILED:
-            tail = f": {each.message}" if each.message else ""
-            click.echo(f"{'':<{width}}  {MARKS[each.status]}  {each.chapter}: {each.promise}{tail}  [{each.test}]")
+    for check in finding.outcomes:
+        if verbose or check.status == FAILED:
+            tail = f": {check.message}" if check.message else ""
+            click.echo(f"{'':<{width}}  {MARKS[check.status]}  {check.chapter}: {check.promise}{tail}  [{check.test}]")

@@ -197,17 +197,20 @@ def import_(
     done = session.perform(operation, yes=yes, dry_run=dry_run, show=show)
     if not done.outcome:
         return ExitCode.CHANGES_PENDING
-    imported, instance = done.outcome, done.plan.instance
+    _show_imported(done.plan, done.outcome)
+    return ExitCode.OK
+
+
+def _show_imported(plan: ImportPlan, imported: Transferred) -> None:
     outcome.note(verified=imported.file.has_checksum, disarmed=imported.disarmed)
     if not imported.file.has_checksum:
         click.echo("warning: the file has no checksum, because `volume export` did not write it", err=True)
     if imported.disarmed:
         what = "devices are left out, and set-user-ID and set-group-ID bits are cleared"
         click.echo(f"warning: {plural(imported.disarmed, 'file')} changed: {what}", err=True)
-    is_suspended = done.plan.volume is None or (instance is not None and instance.suspended)
-    after = f". Next: mesosctl app scale {done.plan.app} N" if is_suspended else ""
+    is_suspended = plan.volume is None or (plan.instance is not None and plan.instance.suspended)
+    after = f". Next: mesosctl app scale {plan.app} N" if is_suspended else ""
     click.echo(f"Imported {_noted(imported)}{after}")
-    return ExitCode.OK
 
 
 @volume.command(short_help="Put the data of a destroyed volume back into an app's volume.")
@@ -286,7 +289,7 @@ def purge(
     """
 
     def show(plan: PurgePlan) -> None:
-        outcome.note(volumes=[volume_document(each) for each in plan.entries])
+        outcome.note(volumes=[volume_document(entry) for entry in plan.entries])
         for entry in plan.entries:
             click.echo(volume_line(entry, deleted()))
 
