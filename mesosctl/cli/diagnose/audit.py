@@ -8,7 +8,6 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions, inventory_option, print_document, run_options, table
-from mesosctl.cli.output.summary import duration
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.engine.audit import from_hosts, records
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
@@ -16,7 +15,7 @@ from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
 from mesosctl.report import Report
 from mesosctl.tasks.mesos import logins
-from mesosctl.text import host_list
+from mesosctl.text import duration, host_list
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 
@@ -169,7 +168,7 @@ def _row(record: Entry) -> tuple[str, ...]:
         record.get("action", ""),
         record["result"],
         str(record.get("changed", "")),
-        duration(record["seconds"]) if "seconds" in record else "",
+        duration(record["seconds"], tenths=True) if "seconds" in record else "",
         _text(record.get("failed_hosts") or record.get("error") or "").partition("\n")[0],
     )
 

@@ -12,7 +12,6 @@ from mesosctl.cli.common import output_option, table
 from mesosctl.cli.connection import complete_id, connection_options
 from mesosctl.cli.layout import say
 from mesosctl.cli.output import render
-from mesosctl.cli.output.times import age
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.overview import (
     RESOURCES,
@@ -22,6 +21,7 @@ from mesosctl.inspection.apps.overview import (
     list_nodes,
     list_tasks,
 )
+from mesosctl.text import duration
 
 UNKNOWN = "?"
 
@@ -119,7 +119,7 @@ def _node_row(node: AgentOverview) -> tuple[str, ...]:
 
 def _task_row(task: TaskOverview) -> tuple[str, ...]:
     health = "-" if task.healthy is None else "healthy" if task.healthy else "unhealthy"
-    since = age(time.time() - task.started) if task.started else "-"
+    since = duration(time.time() - task.started) if task.started else "-"
     amounts = {name: getattr(task, name) for name in RESOURCES}
     use = (
         _fraction(name, amount.used, amount.allocated) if amount.allocated or amount.used else "-"

@@ -16,7 +16,7 @@ from mesosctl.cli.output.operation import OperationView
 from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
 from mesosctl.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
-from mesosctl.text import printable
+from mesosctl.text import duration, printable
 
 _STATES: Mapping[str, str] = {
     RunState.INITIAL: "waiting",
@@ -127,8 +127,7 @@ def _duration(run: ListedRun) -> str:
     if not run.finished_at:
         return "-"
     elapsed = datetime.fromisoformat(run.finished_at) - datetime.fromisoformat(run.created_at)
-    minutes, seconds = divmod(max(0, round(elapsed.total_seconds())), 60)
-    return f"{minutes} min {seconds} s" if minutes else f"{seconds} s"
+    return duration(elapsed.total_seconds())
 
 
 def _table(rows: Sequence[tuple[str, ...]]) -> None:

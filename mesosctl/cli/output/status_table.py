@@ -9,7 +9,6 @@ import click
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.output.summary import duration
 from mesosctl.cli.session import Session
 from mesosctl.inspection import control_machine
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
@@ -18,7 +17,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
-from mesosctl.text import host_list, plural
+from mesosctl.text import duration, host_list, plural
 
 NONE = "none"
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
@@ -56,23 +55,13 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
         for service in host.services:
             state = click.style(f"{service.state:<11}", fg="green" if service.state == "active" else "red")
             enabled = click.style(f"{'yes' if service.enabled else 'no':<9}", fg=None if service.enabled else "red")
-            since = _since(service)
+            since = "-" if service.seconds is None else duration(service.seconds)
             line = f"{host.host:<{name_width}}{service.name:<{width}}{state}{enabled}{since:<14}"
             yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
         if host.failure:
             yield f"{host.host:<{name_width}}{'':<{width}}{click.style('down', fg='red')}: {host.failure.cause}"
         elif not host.services:
             yield f"{host.host:<{name_width}}{'-':<{width}}up"
-
-
-def _since(service: ServiceState) -> str:
-    if service.seconds is None:
-        return "-"
-    days, seconds = divmod(int(service.seconds), 86400)
-    hours, minutes = seconds // 3600, seconds % 3600 // 60
-    if days:
-        return f"{days} d {hours} h"
-    return f"{hours} h {minutes} min" if hours else duration(seconds)
 
 
 def _restarts(service: ServiceState) -> str:

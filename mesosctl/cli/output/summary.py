@@ -25,7 +25,7 @@ from mesosctl.cli.common import RunOptions, print_document
 from mesosctl.cli.output.display import COLOURS
 from mesosctl.operations.runner import CONTINUE
 from mesosctl.report import HostFailure, HostReport, Report, Status
-from mesosctl.text import host_list, plural
+from mesosctl.text import duration, host_list, plural
 
 UNLIMITED = 100_000
 """Number of lines if the output is not a terminal."""
@@ -108,7 +108,7 @@ def _headline(report: Report) -> str:
     elif not parts:
         parts.append(click.style("nothing to change", fg="green", bold=True))
     where = "" if failed and not (changes or pending) else f" on {plural(len(report.hosts), 'host')}"
-    return f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {duration(report.seconds)}"
+    return f"{report.action} {report.cluster}: {', '.join(parts)}{where} in {duration(report.seconds, tenths=True)}"
 
 
 def _counts(report: Report, width: int) -> list[str]:
@@ -206,8 +206,3 @@ def _cut(text: list[str], room: int) -> list[str]:
         return text
     left = len(text) - room + 1
     return [*text[: room - 1], f"… {left} more lines; --output json has all of them"]
-
-
-def duration(seconds: float) -> str:
-    """A duration as a user reads it: 4.2 s, 3 min 07 s."""
-    return f"{seconds:.1f} s" if seconds < 60 else f"{int(seconds) // 60} min {int(seconds) % 60:02d} s"

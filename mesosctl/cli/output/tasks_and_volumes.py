@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.text import host_list, plural, printable
+from mesosctl.text import duration, host_list, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import Holdings, StoredVolume
@@ -39,7 +39,7 @@ def deletion_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
 def release_lines(holdings: Sequence[Holdings]) -> Iterator[str]:
     """What happens to the live volumes when their apps are destroyed."""
     for agent in holdings:
-        fate = f"will go to the trash for {span(agent.retention)}" if agent.retention else deleted()
+        fate = f"will go to the trash for {duration(agent.retention)}" if agent.retention else deleted()
         for volume in agent.volumes:
             is_whole_disk = agent.retention and volume.path == volume.disk
             limit = ", or until its disk gets a new volume" if is_whole_disk else ""
@@ -81,14 +81,6 @@ def byte_size(count: int) -> str:
         if count >= size:
             return f"{count / size:.1f} {unit}"
     return f"{-(-count // 1024)} kB"
-
-
-def span(seconds: float) -> str:
-    """`7 d`, `5 h`, `12 min` or `3 s`."""
-    for size, unit in ((86400, "d"), (3600, "h"), (60, "min")):
-        if seconds >= size:
-            return f"{round(seconds / size)} {unit}"
-    return f"{max(round(seconds), 0)} s"
 
 
 def volume_document(volume: StoredVolume) -> dict[str, object]:

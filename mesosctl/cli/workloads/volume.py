@@ -26,7 +26,6 @@ from mesosctl.cli.output.tasks_and_volumes import (
     deleted,
     described,
     holdings_document,
-    span,
     used,
     volume_document,
     volume_line,
@@ -37,7 +36,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import absolute
 from mesosctl.inspection.apps.volumes import volumes_of
 from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
-from mesosctl.text import plural
+from mesosctl.text import duration, plural
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
@@ -79,11 +78,11 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
 def _row(volume: StoredVolume) -> tuple[str, ...]:
     now = time.time()
     if volume.expires:
-        state = f"{'waiting for its app' if volume.claim else 'trashed'}, {span(volume.expires - now)} left"
+        state = f"{'waiting for its app' if volume.claim else 'trashed'}, {duration(volume.expires - now)} left"
     else:
         state = "in use" if volume.used_by else "live"
     names = (volume.host, volume.app or "-", volume.container_path or "-")
-    age = span(now - volume.since) if volume.since else "?"
+    age = duration(now - volume.since) if volume.since else "?"
     usage = f"{used(volume)}!" if volume.is_over_size else used(volume)
     return (*names, state, volume.entry or "-", usage, f"{volume.megabytes:.0f} MB", age, volume.path)
 

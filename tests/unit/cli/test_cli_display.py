@@ -46,7 +46,7 @@ class TestSummary:
     def test_hosts_with_the_same_result_share_a_line(self) -> None:
         both = (Status.OK, Status.CHANGED)
         lines = text(report(host("h1", *both), host("h2", *both), host("h3", *both), host("h7", Status.OK)))
-        assert lines[1] == "bootstrap demo: 3 changes on 4 hosts in 1 min 01 s"
+        assert lines[1] == "bootstrap demo: 3 changes on 4 hosts in 1 min 1 s"
         assert lines[3:] == [
             "       ok  changed  hosts",
             "        1        1  h1-h3",
@@ -72,7 +72,7 @@ class TestSummary:
         )
         found.interrupted = True
         lines = text(found)
-        assert lines[1] == "bootstrap demo: interrupted, 2 changes on 2 hosts in 1 min 01 s"
+        assert lines[1] == "bootstrap demo: interrupted, 2 changes on 2 hosts in 1 min 1 s"
         assert lines[-3:] == [
             "Stopped at:",
             "  h1: file /etc/1",
