@@ -260,6 +260,7 @@ def test_a_log_is_followed_searched_and_wrapped(page: Page, marathon: Marathon, 
 
 def test_scaled_restarted_killed_suspended_and_all_seen_live(page: Page, marathon: Marathon) -> None:
     post(marathon, "/life")
+    marathon.until_deployed()
     show(page, "/life")
     rows = page.locator("tbody tr", has_text="running")
     expect(rows).to_have_count(1)
@@ -308,7 +309,8 @@ def test_an_edit_is_reviewed_and_versions_say_what_changed(page: Page, marathon:
     button(dialog(page), "Review the change").click()
     expect(button(dialog(page), "Deploy the change")).to_be_visible()
     assert marathon.get("/v2/apps/old").json["app"]["env"] == {"COLOUR": "red"}
-    marathon.change("PUT", "/v2/apps/old", {"env": {"COLOUR": "green"}})  # by another one
+    marathon.change("PUT", "/v2/apps/old", {"env": {"COLOUR": "green"}})  # by another user
+    marathon.until_deployed()
     button(dialog(page), "Deploy the change").click()
     expect(dialog(page).get_by_role("alert")).to_contain_text("Someone else changed")
     expect(dialog(page).locator(".removed")).to_contain_text('"COLOUR": "green"')
@@ -506,7 +508,7 @@ def test_groups_are_folders_and_filters_look_below_them(page: Page, marathon: Ma
     button(page, "Destroy group").click()
     dialog(page).get_by_label("type /shop/empty").fill("/shop/empty")
     page.keyboard.press("Enter")
-    expect(page.get_by_role("heading", name="shop", level=2)).to_be_visible()
+    expect(page.get_by_role("heading", name="shop", level=2, exact=True)).to_be_visible()
     expect(page.get_by_role("link", name="empty/")).to_have_count(0)
 
 
@@ -560,6 +562,7 @@ def test_a_pod_is_made_shown_scaled_rolled_back_and_destroyed(page: Page, marath
 
 def test_destroying_needs_the_name_and_the_keyboard_is_enough(page: Page, marathon: Marathon) -> None:
     post(marathon, "/gone", instances=0)
+    marathon.until_deployed()
     page.locator("tbody tr").first.wait_for()
     page.keyboard.press("Tab")
     expect(page.get_by_role("link", name="Skip to content")).to_be_focused()
@@ -627,7 +630,7 @@ def test_a_narrow_screen_scrolls_down_only(page: Page, marathon: Marathon) -> No
 def test_a_thousand_apps_are_paged_and_found(page: Page, marathon: Marathon) -> None:
     apps = [{"id": f"app-{number:04}", "instances": 0, **SLEEP} for number in range(1000)]
     marathon.change("PUT", "/v2/groups/many", {"id": "/many", "apps": apps})
-    page.get_by_role("link", name="many/").click()
+    page.get_by_role("link", name="many/", exact=True).click()
     expect(page.locator("tbody tr")).to_have_count(100)
     expect(page.get_by_text("1 to 100 of 1,000")).to_be_visible()
     page.get_by_role("searchbox", name="Search").press_sequentially("app-077", delay=5)
@@ -650,12 +653,12 @@ def test_an_update_waits_until_text_is_no_longer_selected(page: Page, marathon: 
 def test_going_back_returns_to_the_same_place(page: Page, marathon: Marathon) -> None:
     apps = [{"id": f"app-{number}", "instances": 0, **SLEEP} for number in range(60)]
     marathon.change("PUT", "/v2/groups/long", {"id": "/long", "apps": apps})
-    page.get_by_role("link", name="long/").click()
-    page.get_by_role("link", name="app-59").click()
+    page.get_by_role("link", name="long/", exact=True).click()
+    page.get_by_role("link", name="app-59", exact=True).click()
     expect(page.get_by_role("heading", name="/long/app-59")).to_be_visible()
     assert page.evaluate("scrollY") == 0
     page.go_back()
-    expect(page.get_by_role("link", name="app-59")).to_be_in_viewport()
+    expect(page.get_by_role("link", name="app-59", exact=True)).to_be_in_viewport()
 
 
 def test_a_server_that_never_answers_is_not_called_live(browser_page: Page, marathon: Marathon) -> None:
@@ -746,9 +749,11 @@ def test_one_that_does_not_lead_shows_the_same_to_who_has_a_password(
             expect(page.get_by_text("Live (via the leader)")).to_be_visible()
             body = {"id": "/through", "instances": 0, **SLEEP}
             assert leader.request("POST", "/v2/apps", body, Authorization=basic).status == 201
+            leader.until(lambda: leader.get("/v2/deployments", Authorization=basic).json == [])
             page.get_by_role("link", name="through").click()
             button(page, "Destroy").click()
             dialog(page).get_by_label("type /through").fill("/through")
+        with watched(page, refusals=True):  # an update of the view may ask for the app that has just been destroyed
             page.keyboard.press("Enter")
             expect(page.get_by_text("No applications yet.")).to_be_visible()
         page.close()

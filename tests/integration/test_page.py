@@ -64,6 +64,12 @@ def page(browser_page: Page, programs: Programs) -> Iterator[Page]:
         yield browser_page
 
 
+def go_to(page: Page, name: str) -> None:
+    """Follow a link of the navigation. The previous view outlasts the click by a moment."""
+    page.get_by_role("navigation").get_by_role("link", name=name).click()
+    expect(page.get_by_role("heading", name=name, level=2)).to_be_visible()
+
+
 def test_overview_shows_the_resources_of_the_cluster(page: Page) -> None:
     expect(page.get_by_role("heading", name="paged", level=2)).to_be_visible()
     expect(page.locator("dl.cards > div", has_text="CPUs")).to_contain_text("0.1 of 2")
@@ -73,15 +79,14 @@ def test_overview_shows_the_resources_of_the_cluster(page: Page) -> None:
 
 def test_every_page_is_reached_from_the_navigation(page: Page) -> None:
     for name in ("Agents", "Frameworks", "Tasks", "Offers", "Roles", "Maintenance"):
-        page.get_by_role("navigation").get_by_role("link", name=name).click()
-        expect(page.get_by_role("heading", name=name, level=2)).to_be_visible()
+        go_to(page, name)
         expect(page.get_by_role("link", name=name)).to_have_attribute("aria-current", "page")
     page.get_by_role("navigation").get_by_role("link", name="Log").click()
     expect(page.locator("pre.log")).to_contain_text("This master is now the leader")
 
 
 def test_an_agent_shows_its_tasks_and_their_sandboxes(page: Page, programs: Programs) -> None:
-    page.get_by_role("navigation").get_by_role("link", name="Agents").click()
+    go_to(page, "Agents")
     page.locator("tbody a").click()
     expect(page.locator("dl.facts")).to_contain_text("rack: r1")
     expect(page.locator("tbody", has_text=TASK)).to_be_visible()
@@ -111,7 +116,7 @@ def test_an_agent_shows_its_tasks_and_their_sandboxes(page: Page, programs: Prog
 
 
 def test_a_filter_keeps_the_focus_while_the_view_changes(page: Page, programs: Programs) -> None:
-    page.get_by_role("navigation").get_by_role("link", name="Tasks").click()
+    go_to(page, "Tasks")
     page.get_by_role("searchbox").press_sequentially("filler-3", delay=50)
     expect(page.locator("tbody tr")).to_have_count(1)
     expect(page.get_by_role("searchbox")).to_be_focused()
@@ -144,7 +149,7 @@ def test_a_narrow_screen_scrolls_down_only(page: Page) -> None:
 def test_an_unreachable_agent_stays_in_the_list(page: Page) -> None:
     lost = [{"id": "S7", "hostname": "h7.example", "since": 1.7e9}]
     page.route("**/page/agents/unreachable", lambda route: route.fulfill(json=lost))
-    page.get_by_role("navigation").get_by_role("link", name="Agents").click()
+    go_to(page, "Agents")
     expect(page.locator("tbody").first).to_contain_text("h7.example")
     page.unroute("**/page/agents/unreachable")
 
@@ -160,9 +165,9 @@ def test_the_fullest_agent_is_first_and_drained_ones_are_under_maintenance(page:
     }
     summary["slaves"] = [real | {"hostname": name, "resources": total} | own for name, own in agents.items()]
     page.route("**/state-summary", lambda route: route.fulfill(json=summary))
-    page.get_by_role("navigation").get_by_role("link", name="Agents").click()
+    go_to(page, "Agents")
     expect(page.locator("td[data-title=Allocated]")).to_have_text(["95 %", "50 %", "0 %"])
-    page.get_by_role("navigation").get_by_role("link", name="Maintenance").click()
+    go_to(page, "Maintenance")
     expect(page.get_by_role("region", name="drained").locator("tbody tr")).to_contain_text(["a-idledrained"])
     page.unroute("**/state-summary")
 

@@ -206,6 +206,8 @@ function replaceChildren(parent, nodes) {
 /** How long a redraw waits for the user to finish, and a changed parameter for the next keystroke. */
 const HOLD_MS = 30_000;
 const TYPING_MS = 250;
+/** How long a redraw waits for a pressed mouse button. A menu or a list of choices swallows its release. */
+const PRESS_MS = 1000;
 const BUSY_SECONDS = 3;
 
 /**
@@ -227,6 +229,9 @@ export class App {
     this.site = "";
     /** Whether the last load failed because the server could not be asked. */
     this.lost = false;
+    /** Resolves once a click is complete. It would be lost if its element were replaced between press and release. */
+    this.clicked = Promise.resolve();
+    this.endClick = () => {};
   }
 
   start() {
@@ -235,8 +240,15 @@ export class App {
     document.addEventListener("click", ({ target }) => target.closest?.('a[href^="#/"]') && history.replaceState({ top: scrollY }, ""), true);
     document.querySelector(".skip").addEventListener("click", (event) => { event.preventDefault(); this.main.focus(); });
     for (const kind of ["mousedown", "keydown"]) this.main.addEventListener(kind, ({ target }) => { this.choosing = target.matches("select") ? target : null; });
+    this.main.addEventListener("pointerdown", () => this.beginClick());
+    addEventListener("pointerup", () => setTimeout(this.endClick));
     document.addEventListener("visibilitychange", () => document.hidden || this.refresh(this.round));
     this.show();
+  }
+
+  beginClick() {
+    this.clicked = new Promise((resolve) => { this.endClick = resolve; });
+    setTimeout(this.endClick, PRESS_MS);
   }
 
   /** The part of the address after `?`. */
@@ -298,6 +310,7 @@ export class App {
     const load = ++this.loads;
     try {
       const data = await this.load();
+      await this.clicked;
       if (load !== this.loads) return;
       this.lost = false;
       this.complain("");
@@ -329,12 +342,12 @@ export class App {
     return this.heldSince !== null && performance.now() - this.heldSince < HOLD_MS;
   }
 
-  /** Put the view's nodes in place; focus, the place in a text field, and what is folded out (`details` with a key) stay. */
+  /** Put the view's nodes in place; focus, the selection in a text field, and what is folded out (`details` with a key) stay. */
   draw() {
     if (this.seen === undefined) return;
     const focused = document.activeElement?.closest?.("main [data-key], main a");
     const key = focused && (focused.dataset.key ?? focused.getAttribute("href"));
-    const place = focused?.selectionStart;
+    const { selectionStart, selectionEnd, selectionDirection } = focused ?? {};
     const scrolled = [...this.main.querySelectorAll(".scroll")].map((each) => each.scrollLeft);
     const opened = new Set([...this.main.querySelectorAll("details[open]")].map((each) => each.dataset.key));
     replaceChildren(this.main, this.view.draw(this, this.data, ...this.groups).flat(Infinity).filter(Boolean));
@@ -343,7 +356,7 @@ export class App {
     if (key && !focused.isConnected) {
       const again = [...this.main.querySelectorAll("[data-key], a")].find((each) => (each.dataset.key ?? each.getAttribute("href")) === key);
       again?.focus({ preventScroll: true });
-      if (typeof place === "number") again?.setSelectionRange?.(place, place);
+      if (typeof selectionStart === "number") again?.setSelectionRange?.(selectionStart, selectionEnd, selectionDirection);
     }
     const title = this.main.querySelector("h2")?.textContent;
     document.title = [title, this.site === title ? "" : this.site].filter(Boolean).join(" · ");
