@@ -62,6 +62,7 @@ bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfr
 	$(BIN)/python -m tests.bench.cluster --json bench-cluster.json
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
 	$(BIN)/python -m tests.bench.growth
+	$(BIN)/python -m tests.bench.volume_export
 
 NOMAD ?= $(or $(shell command -v nomad),$(VENV)/nomad/bin/nomad)
 
@@ -80,6 +81,8 @@ bench-runtime: system $(VENV)/.ready $(filter-out none,$(NOMAD))  ## Speed of th
 	$(BIN)/python -m tests.bench.master --json bench-master.json
 	$(BIN)/python -m tests.bench.marathon --json bench-marathon.json
 	$(BIN)/python -m tests.bench.health --json bench-health.json
+	$(BIN)/python -m tests.bench.controllers
+	$(BIN)/python -m tests.bench.limits
 
 chaos: system $(VENV)/.ready  ## What faults do to a cluster that works meanwhile; FAULTS="kill-master disk-agent" for some
 	sh tests/install-system-packages.sh libfaketime
