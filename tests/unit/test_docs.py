@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import ast
 import re
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -14,7 +16,7 @@ ROOT = Path(__file__).parents[2]
 PAGE = (ROOT / "docs/reference/commands.md").read_text()
 MANUAL = [
     *ROOT.glob("*.md"),
-    *ROOT.glob("docs/*.md"),
+    *ROOT.glob("docs/**/*.md"),
     *ROOT.glob("examples/*/README.md"),
     *ROOT.glob("mesosctl/**/README.md"),
     *ROOT.glob("roles/**/README.md"),
@@ -48,10 +50,28 @@ def test_links_lead_somewhere(page: Path) -> None:
             assert not anchor or anchor in anchors(target), link
 
 
+def printed_texts() -> Iterator[str]:
+    """What users may get to see. Docstrings are left out: they also cite the manuals of Mesos and Marathon."""
+    for path in ROOT.glob("mesosctl/**/*.py"):
+        if "docs/" in (source := path.read_text()):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            yield from (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+    for pattern in ("mesosctl/**/*.j2", "mesosctl/**/*.sh", "roles/**/*.yml", "*.y*ml", "Vagrantfile", "vagrant/*.rb"):
+        yield from (path.read_text() for path in ROOT.glob(pattern))
+
+
+def test_links_that_the_program_prints_lead_somewhere() -> None:
+    links = {link for text in printed_texts() for link in re.findall(r"\b(docs/[\w/-]+\.md)#?([\w-]*)", text)}
+    assert ("docs/security.md", "zookeeper") in links
+    for name, anchor in links:
+        assert (ROOT / name).exists(), name
+        assert not anchor or anchor in anchors(ROOT / name), f"{name}#{anchor}"
+
+
 def test_the_readme_lists_every_page() -> None:
-    assert {page.name for page in ROOT.glob("docs/*.md")} == set(
-        re.findall(r"\(docs/([a-z-]+\.md)\)", (ROOT / "README.md").read_text())
-    )
+    pages = {str(page.relative_to(ROOT)) for page in ROOT.glob("docs/**/*.md")}
+    assert pages == set(re.findall(r"\((docs/[a-z/-]+\.md)\)", (ROOT / "README.md").read_text()))
 
 
 def test_files_that_the_code_names_exist() -> None:
