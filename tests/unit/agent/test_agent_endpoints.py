@@ -200,7 +200,7 @@ async def event_stream(response: aiohttp.ClientResponse, media_type: MediaType) 
     records.close()
 
 
-def test_attributes() -> None:
+def test_attributes_are_parsed_by_type_or_refused() -> None:
     parsed = {attribute.name: attribute for attribute in host.attributes("rack:r1;level:10;ports:[1-3,5-6];a:b:c")}
     assert parsed["rack"].text is not None
     assert parsed["rack"].text.value == "r1"

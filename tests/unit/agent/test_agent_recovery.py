@@ -373,7 +373,9 @@ def test_what_differs_is_named() -> None:
         (info("cpus:2;mem:10;ports:[1-9]", BEFORE.attributes, port=1), False, "Port changed from 5051 to 1"),
     ],
 )
-def test_reconfiguration(now: AgentInfo, equal: bool, additive: str | None) -> None:
+def test_the_policy_decides_which_reconfiguration_is_compatible(
+    now: AgentInfo, equal: bool, additive: str | None
+) -> None:
     before = msgspec.structs.replace(BEFORE, id=AGENT_ID)
     problem = incompatible("equal", before, now)
     assert (problem is None) == equal

@@ -61,7 +61,9 @@ def test_two_agents_share_no_group(tmp_path: Path) -> None:
         (Holding(0.001, 0, 0, cpus_limit=math.inf), True, 1, {"cpu.shares": "2"}),
     ],
 )
-def test_cpu(tmp_path: Path, held: Holding, enable_cfs: bool, version: int, expected: dict[str, str]) -> None:
+def test_cpus_are_written_to_the_files_of_the_cgroup(
+    tmp_path: Path, held: Holding, enable_cfs: bool, version: int, expected: dict[str, str]
+) -> None:
     made = groups(tmp_path, version)
     CpuIsolator(made, enable_cfs=enable_cfs).update("c", held)
     assert {path.name: path.read_text() for path in made.path("c").iterdir()} == expected
@@ -77,7 +79,9 @@ def test_cpu(tmp_path: Path, held: Holding, enable_cfs: bool, version: int, expe
         (Holding(1, 64 * MB, 0, memory_limit=math.inf), 2, {"memory.max": "max", "memory.low": 64 * MB}),
     ],
 )
-def test_memory(tmp_path: Path, held: Holding, version: int, expected: dict[str, object]) -> None:
+def test_memory_is_written_to_the_files_of_the_cgroup(
+    tmp_path: Path, held: Holding, version: int, expected: dict[str, object]
+) -> None:
     made = groups(tmp_path, version)
     MemoryIsolator(made).update("c", held)
     written = {path.name: path.read_text() for path in made.path("c").iterdir()}

@@ -67,7 +67,7 @@ def test_nothing_heavy_is_imported() -> None:
         (["run", "none.json", "-m", "http://127.0.0.1:1"], ExitCode.USAGE, "No such file"),
     ],
 )
-def test_mistakes(
+def test_a_mistake_is_explained_and_reveals_no_secret(
     arguments: list[str], code: ExitCode, said: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)

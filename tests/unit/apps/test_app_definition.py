@@ -134,7 +134,7 @@ class TestRead:
             ("pod", {"id": "/g/p", "containers": [{"name": "c"}]}),
         ]
 
-    def test_no_file(self, tmp_path: Path) -> None:
+    def test_a_missing_file_is_a_usage_error(self, tmp_path: Path) -> None:
         with pytest.raises(UsageError, match="No such file"):
             read(str(tmp_path / "none"))
 

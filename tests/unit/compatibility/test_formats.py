@@ -75,7 +75,7 @@ def test_a_backup_is_not_restored(tmp_path: Path, caplog: pytest.LogCaptureFixtu
 
 
 @pytest.mark.parametrize("strict", [True, False])
-def test_checkpoints(tmp_path: Path, strict: bool) -> None:
+def test_checkpoints_of_a_later_release_are_refused_and_left_untouched(tmp_path: Path, strict: bool) -> None:
     save(tmp_path / "meta/starts", b"7 " + MARKER)
     save(tmp_path / "meta/boot_id", b"one")
     before = files(tmp_path)

@@ -96,7 +96,7 @@ def tree(case: str, family: str) -> dict[str, str]:
 
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("case", CASES)
-def test_golden(case: str, family: str) -> None:
+def test_rendered_hosts_equal_the_golden_files(case: str, family: str) -> None:
     folder = GOLDEN / case
     wanted = tree(case, family)
     if UPDATE:

@@ -45,7 +45,7 @@ DEBIAN, REDHAT = assumed("debian"), assumed("redhat")
         ),
     ],
 )
-def test_selinux(mode: str, now: str, expected: list[str]) -> None:
+def test_selinux_resources_depend_on_the_current_and_declared_mode(mode: str, now: str, expected: list[str]) -> None:
     cluster = replace(CLUSTER, selinux=SelinuxMode(mode))
     found = selinux.resources(cluster, AGENT, replace(REDHAT, selinux=now))
     texts = []
@@ -82,7 +82,9 @@ def test_selinux_note_is_shown_and_changes_nothing() -> None:
         ("none", DEBIAN, None),
     ],
 )
-def test_docker(source: str, facts: object, packages: tuple[str, ...] | None) -> None:
+def test_only_agents_get_docker_from_the_declared_source(
+    source: str, facts: object, packages: tuple[str, ...] | None
+) -> None:
     cluster = replace(CLUSTER, docker=DockerSettings(source=source))
     found = docker.resources(cluster, AGENT, facts)  # type: ignore[arg-type]
     assert [item.names for item in found if isinstance(item, Packages)] == ([packages] if packages else [])
@@ -141,7 +143,7 @@ def test_docker_repository_leaves_the_proxy_to_dnf_unless_it_is_reached_directly
         (replace(REDHAT, os_id="amzn", os_version="2023"), "java-17-amazon-corretto-headless"),
     ],
 )
-def test_java(facts: object, package: str) -> None:
+def test_only_servers_get_java_unless_it_is_turned_off(facts: object, package: str) -> None:
     (found,) = java.resources(CLUSTER, SERVER, facts)  # type: ignore[arg-type]
     assert isinstance(found, Packages)
     assert found.names == (package,)
@@ -187,7 +189,7 @@ def test_ready_is_a_command_of_both_shells() -> None:
         assert run.stdout == b""
 
 
-def test_stages() -> None:
+def test_stages_list_each_component_once_and_in_order() -> None:
     names = [name for stage in tasks.STAGES for name in stage.components]
     assert len(names) == len(set(names))
     assert names.index("proxy") < names.index("docker_repository") < names.index("docker")

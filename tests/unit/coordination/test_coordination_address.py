@@ -23,7 +23,7 @@ from mesosctl.runtime.coordination.address import HostPort, ZooKeeperUrl, parse_
         ("[::1]", HostPort("::1", 5050)),
     ],
 )
-def test_the_forms(text: str, expected: ZooKeeperUrl | HostPort) -> None:
+def test_every_form_of_a_master_address_is_parsed(text: str, expected: ZooKeeperUrl | HostPort) -> None:
     assert parse_master(text) == expected
 
 

@@ -20,12 +20,12 @@ SCRIPTS = sorted(path for package in PACKAGES for path in Path(package.__path__[
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)
 @pytest.mark.parametrize("shell", ["dash", "bash"])
-def test_syntax(path: Path, shell: str) -> None:
+def test_every_shell_accepts_the_syntax(path: Path, shell: str) -> None:
     subprocess.run([shell, "-n", str(path)], check=True)
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.name)
-def test_shellcheck(path: Path) -> None:
+def test_shellcheck_finds_nothing(path: Path) -> None:
     if not shutil.which("shellcheck"):
         pytest.skip("no shellcheck here")
     # SC2154: variables are set by the head of the program

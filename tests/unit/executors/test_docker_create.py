@@ -82,7 +82,7 @@ def test_arguments_are_the_entrypoints(command: CommandInfo, expected: list[str]
     assert "Entrypoint" not in body
 
 
-def test_limits() -> None:
+def test_resources_and_limits_become_shares_and_quotas() -> None:
     def limits(place: ContainerPlace, cpus: float | None = None, mem: float | None = None) -> dict[str, Any]:
         config = create_request(place, container(Docker("i")), NOTHING, limits=(cpus, mem))["HostConfig"]
         return {name: config[name] for name in config if name.startswith(("Cpu", "Memory"))}
@@ -99,7 +99,7 @@ def test_limits() -> None:
     assert limits(PLACE, math.inf, math.inf) == {"CpuShares": 512, "MemoryReservation": 64 << 20}
 
 
-def test_networks() -> None:
+def test_the_network_mode_and_port_mappings_reach_docker() -> None:
     mappings = (Docker.PortMapping(31001, 80), Docker.PortMapping(31002, 53, "UDP"))
     body = create_request(
         PLACE, container(Docker("i", Network.BRIDGE, mappings), hostname="me"), NOTHING, resources=PORTS
@@ -119,7 +119,7 @@ def test_networks() -> None:
     assert body["NetworkingConfig"]["EndpointsConfig"] == {"net1": {"IPAMConfig": {"IPv4Address": "10.1.2.3"}}}
 
 
-def test_volumes() -> None:
+def test_volumes_become_binds_and_docker_volumes() -> None:
     source = Volume.Source
     volumes = (
         Volume(Volume.Mode.RO, "/etc/x", "/host/x"),
@@ -192,7 +192,7 @@ def test_what_cannot_be_asked_for(wish: ContainerInfo, problem: str) -> None:
         ),
     ],
 )
-def test_parameters(key: str, value: str, expected: dict[str, Any]) -> None:
+def test_parameters_are_translated_into_the_body(key: str, value: str, expected: dict[str, Any]) -> None:
     body: dict[str, Any] = {}
     apply(body, (Parameter(key, value),))
     assert body == expected

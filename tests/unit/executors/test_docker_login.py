@@ -25,7 +25,7 @@ OWN = {"auth": base64.b64encode(b"me:pass:word").decode()}
         ("host:5000/a:1", "host:5000"),
     ],
 )
-def test_registries(image: str, registry: str) -> None:
+def test_the_registry_is_read_from_the_image_name(image: str, registry: str) -> None:
     assert registry_of(image) == registry
 
 

@@ -240,7 +240,7 @@ def test_broken_archives(sandbox: Path, tmp_path: Path, name: str) -> None:
         unpack(sandbox, tmp_path / name)
 
 
-def test_names() -> None:
+def test_a_uri_gives_the_file_name_and_whether_it_is_an_archive() -> None:
     assert basename("http://host/a/b.tgz") == "b.tgz"
     assert basename("/a/b") == "b"
     for wrong in ("http://host", "/a/", "/a/..", ""):

@@ -87,7 +87,7 @@ def test_an_answer_that_was_cut_off_is_none(arrived: int) -> None:
 @pytest.mark.parametrize(
     ("text", "expected"), [("90s", 910.0), ("10m", 400.0), ("1h", -2600.0), ("1970-01-01T00:16:40+00:00", 1000.0)]
 )
-def test_moments(text: str, expected: float) -> None:
+def test_relative_and_absolute_times_are_parsed(text: str, expected: float) -> None:
     assert moment(text, 1000.0) == expected
 
 

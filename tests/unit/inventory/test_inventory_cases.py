@@ -21,7 +21,7 @@ def printed(name: str) -> str:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_case(name: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+def test_validate_prints_the_expected_text(name: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.chdir(CASES)
     monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
     monkeypatch.setenv("SET", "secret")

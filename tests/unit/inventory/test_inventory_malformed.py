@@ -139,7 +139,7 @@ def examined(data: bytes) -> Loaded:
 
 @MANY
 @given(st.binary(max_size=300))
-def test_binary(data: bytes) -> None:
+def test_binary_data_is_not_an_inventory(data: bytes) -> None:
     assert examined(data).cluster is None
 
 

@@ -19,15 +19,15 @@ def saved(request, tmp_path):
     return save
 
 
-def test_an_app(saved):
+def test_an_app_in_utf16_is_read(saved):
     assert definition.read(str(saved("app.json", '{"id": "web"}\n')))[0].id == "web"
 
 
-def test_a_certificate(saved):
+def test_a_certificate_in_utf16_is_read(saved):
     assert read_text(saved("ca.pem", "one\ntwo\n")) == "one\ntwo\n"
 
 
-def test_a_secret(saved):
+def test_a_password_file_in_utf16_is_read(saved):
     assert secret(f"file:{saved('password', 'sésame')}").reveal() == "sésame"
     path = saved("i.yaml", INVENTORY + "ssh: {password: 'file:password'}\n")
     assert load_inventory(path).hosts[0].ssh.password.reveal() == "sésame"

@@ -19,7 +19,7 @@ ROOT = Path(__file__).parents[3]
 SERVER = {Role.ZOOKEEPER, Role.MASTER, Role.MARATHON}
 
 
-def test_the_inventory() -> None:
+def test_the_inventory_is_valid_and_has_five_hosts() -> None:
     cluster = load_inventory(ROOT / "inventory.vagrant.yaml")
     assert {host.name: set(host.roles) for host in cluster.hosts} == {
         **dict.fromkeys(("m1", "m2", "m3"), SERVER),

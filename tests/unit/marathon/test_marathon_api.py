@@ -131,7 +131,7 @@ async def test_a_star_means_all_apps_of_a_group(api: Api) -> None:
 
 
 @api_test
-async def test_filters(api: Api) -> None:
+async def test_apps_are_filtered_by_the_query(api: Api) -> None:
     await api("POST", "/v2/apps", APP)
     await api("POST", "/v2/apps", {"id": "/b/c", "cmd": "serve", "labels": {"tier": "back", "old": "1"}})
 
@@ -402,5 +402,5 @@ SELECTORS = [
 
 
 @pytest.mark.parametrize(("text", "expected"), SELECTORS)
-def test_selectors(text: str, expected: bool) -> None:
+def test_a_selector_matches_labels(text: str, expected: bool) -> None:
     assert selector(text)(LABELS) is expected

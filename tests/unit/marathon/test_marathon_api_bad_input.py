@@ -268,7 +268,7 @@ async def deployed(api: Api) -> None:
 
 @settings(max_examples=100, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(raw=definitions())
-def test_definitions(running: Check, raw: Json) -> None:
+def test_any_definition_is_refused_or_reads_back(running: Check, raw: Json) -> None:
     async def check(api: Api) -> None:
         answer = await api("POST", "/v2/apps", raw)
         if answer.status != 201:
@@ -319,7 +319,7 @@ def test_groups(running: Check, apps: list[Json], more: Json) -> None:
 
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(body=JUNK, target=st.sampled_from(CHANGES))
-def test_anything(running: Check, body: Any, target: tuple[str, str]) -> None:
+def test_no_json_body_causes_a_server_error(running: Check, body: Any, target: tuple[str, str]) -> None:
     async def check(api: Api) -> None:
         method, path = target
         answer = await api(method, path, json.dumps(body).encode())

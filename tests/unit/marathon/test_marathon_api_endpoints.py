@@ -153,7 +153,7 @@ def test_what_is_read() -> None:
 
 
 @api_test
-async def test_methods(api: Api) -> None:
+async def test_each_route_lists_its_methods_and_refuses_others(api: Api) -> None:
     for path, allowed in METHODS:
         options = await api("OPTIONS", path)
         assert (options.status, options.headers["Allow"]) == (200, allowed), path

@@ -274,7 +274,7 @@ def test_an_unknown_task(state: TaskState, killed: bool, told: bool, task_id: st
     assert [event["runSpecId"] for event in world.effects.events] == (["/shop/db"] if told else [])
 
 
-def test_reconciliation() -> None:
+def test_tasks_are_reconciled_periodically_and_after_reconnecting() -> None:
     world = World()
     assert world.effects.reconciled == [None]
     world.put({**SLEEP, "instances": 2})

@@ -44,13 +44,15 @@ def variables(task: TaskInfo) -> dict[str, str | None]:
         ({"container": {"type": "MESOS", "docker": {"image": "i"}}, "args": ["-v"]}, False, None, ("-v",)),
     ],
 )
-def test_commands(raw: dict[str, Any], shell: bool, value: str | None, arguments: tuple[str, ...]) -> None:
+def test_cmd_and_args_become_the_command_of_the_task(
+    raw: dict[str, Any], shell: bool, value: str | None, arguments: tuple[str, ...]
+) -> None:
     command = info(raw).command
     assert command
     assert (command.shell, command.value, command.arguments) == (shell, value, arguments)
 
 
-def test_the_environment() -> None:
+def test_a_task_gets_marathons_variables_and_its_own() -> None:
     raw = {
         "cmd": "x",
         "cpus": 0.5,

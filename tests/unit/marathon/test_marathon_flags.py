@@ -42,13 +42,15 @@ BAD: list[tuple[list[str], dict[str, str], str]] = [
 
 
 @pytest.mark.parametrize(("arguments", "environment", "expected"), GOOD)
-def test_good(arguments: list[str], environment: dict[str, str], expected: dict[str, Any]) -> None:
+def test_valid_flags_are_read(arguments: list[str], environment: dict[str, str], expected: dict[str, Any]) -> None:
     flags, _ = load(MarathonFlags, arguments, environment)
     assert {name: getattr(flags, name) for name in expected} == expected
 
 
 @pytest.mark.parametrize(("arguments", "environment", "message"), BAD)
-def test_bad(arguments: list[str], environment: dict[str, str], message: str) -> None:
+def test_invalid_flags_are_refused_with_a_reason(
+    arguments: list[str], environment: dict[str, str], message: str
+) -> None:
     with pytest.raises(FlagError, match=message):
         load(MarathonFlags, arguments, environment)
 

@@ -53,7 +53,7 @@ def differing(app: Json) -> Json:
 
 
 @pytest.mark.parametrize("case", cases("apps"))
-def test_app(case: Json) -> None:
+def test_an_app_is_normalized_and_reads_back(case: Json) -> None:
     app = parse_app(case["input"], network_name=case.get("network_name"))
     assert validate(app, features=case.get("features", ())) == []
     assert differing(app_json(app)) == case["expected"]
@@ -94,7 +94,7 @@ def updated(case: Json) -> Json:
 
 
 @pytest.mark.parametrize("case", cases("updates"))
-def test_update(case: Json) -> None:
+def test_an_update_has_the_expected_result(case: Json) -> None:
     assert updated(case) == case["expected"]
 
 
@@ -120,7 +120,7 @@ def regrouped(case: Json) -> Json:
 
 
 @pytest.mark.parametrize("case", cases("groups"))
-def test_group(case: Json) -> None:
+def test_a_group_has_the_expected_result(case: Json) -> None:
     assert regrouped(case) == case["expected"]
 
 
@@ -135,5 +135,5 @@ def podded(case: Json) -> Json:
 
 
 @pytest.mark.parametrize("case", cases("pods"))
-def test_pod(case: Json) -> None:
+def test_a_pod_has_the_expected_result(case: Json) -> None:
     assert podded(case) == case["expected"]

@@ -163,7 +163,7 @@ def test_a_network_of_its_own_is_the_executors() -> None:
     assert variables(tasks["web"])["EP_CONTAINER_WEB"] == "80"
 
 
-def test_environment() -> None:
+def test_a_container_gets_the_variables_of_its_pod_and_its_own() -> None:
     _, tasks = launched(
         environment={"A": "pod", "B": "pod"},
         labels={"tier": "front"},
@@ -383,7 +383,7 @@ def test_one_that_its_agent_ends_as_unhealthy_waits_for_the_backoff() -> None:
     assert len(site.offer()) == 2
 
 
-def test_constraints() -> None:
+def test_a_pod_is_placed_by_its_constraints() -> None:
     placement = {"constraints": [{"fieldName": "hostname", "operator": "UNIQUE"}]}
     site = Site()
     site.put_pod(shop(2, scheduling={"placement": placement}))

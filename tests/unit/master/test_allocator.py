@@ -515,7 +515,9 @@ def test_a_guarantee_takes_the_rest_of_the_agent_along() -> None:
     ],
 )
 @pytest.mark.parametrize("role", ["r", "r/deep"])
-def test_limits(role: str, limits: dict[str, float], offered: list[tuple[str, str]]) -> None:
+def test_offers_stay_within_the_limits_of_a_quota(
+    role: str, limits: dict[str, float], offered: list[tuple[str, str]]
+) -> None:
     small = Small()
     small.quota("r", {}, limits)
     small.agent("1", "cpus:4;mem:4096;disk:50")

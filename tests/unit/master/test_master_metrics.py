@@ -35,7 +35,7 @@ def test_offers_and_operations_of_a_framework() -> None:
     assert found[f"{prefix}/operations"] == found[f"{prefix}/operations/launch"] == 1
 
 
-def test_quota() -> None:
+def test_metrics_show_the_quota_of_a_role() -> None:
     cluster = Cluster()
     cluster.register()
     quota = QuotaConfig("dev", {"cpus": Value.Scalar(1.0)}, {"cpus": Value.Scalar(1.5)})

@@ -102,7 +102,7 @@ def played() -> tuple[Session, dict[str, int]]:
 
 
 @pytest.mark.parametrize("name", CALLS)
-def test_status(played: tuple[Session, dict[str, int]], name: str) -> None:
+def test_each_call_gets_the_recorded_status(played: tuple[Session, dict[str, int]], name: str) -> None:
     assert played[1][name] == CALLS[name].response["status"]
 
 

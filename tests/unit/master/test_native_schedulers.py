@@ -158,7 +158,7 @@ def test_the_recorded_login(monkeypatch: pytest.MonkeyPatch) -> None:
     run(scenario, credentials={"fw": ("older", "geheim")})
 
 
-def test_a_login(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_driver_must_authenticate_before_it_registers(caplog: pytest.LogCaptureFixture) -> None:
     async def scenario(running: Running) -> None:
         state = running.server.master.state
         async with native_driver(port(running)) as driver:
@@ -232,7 +232,7 @@ def test_a_repeated_subscription_makes_no_second_framework() -> None:
     run(scenario)
 
 
-def test_failover(caplog: pytest.LogCaptureFixture) -> None:
+def test_a_new_driver_takes_over_only_with_force(caplog: pytest.LogCaptureFixture) -> None:
     """A new driver takes over with `force`. Without it, it is refused: the other one is newer."""
 
     async def scenario(running: Running) -> None:

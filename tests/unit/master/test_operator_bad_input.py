@@ -137,7 +137,7 @@ def test_no_field_is_missing(side: str) -> None:
 
 @MEDIA
 @EVERY
-def test_calls(side: str, kind: str, media: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_malformed_calls_are_refused(side: str, kind: str, media: Any, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(server, "MAX_BODY_BYTES", 20_000)
     play, message, fields = SIDES[side]
     other = PROTOBUF if media is JSON else JSON

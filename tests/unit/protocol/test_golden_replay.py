@@ -244,7 +244,7 @@ def answers(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Answer]:
 
 
 @pytest.mark.parametrize("recorded", EVERYTHING, ids=lambda each: each.id)
-def test_answer(answers: dict[str, Answer], recorded: Recorded) -> None:
+def test_answers_differ_from_the_recording_only_where_allowed(answers: dict[str, Answer], recorded: Recorded) -> None:
     reviewed = allowed()
     found = differences(recorded, answers[recorded.id])
     bad = [each for each in found if not any(line.covers(each) for line in reviewed)]

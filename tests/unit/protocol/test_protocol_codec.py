@@ -86,7 +86,7 @@ def test_bytes_are_base64_with_and_without_padding() -> None:
         assert decode(executor.Event.Message, f'{{"data": "{text}"}}'.encode()).data == b"\x01\x02"
 
 
-def test_maps() -> None:
+def test_maps_survive_a_round_trip_in_both_encodings() -> None:
     task = TaskInfo(name="n", task_id=TaskID("t"), agent_id=AgentID("a"), limits={"cpus": Value.Scalar(1.5)})
     for media_type in (MediaType.JSON, MediaType.PROTOBUF):
         assert decode(TaskInfo, encode(task, media_type), media_type) == task

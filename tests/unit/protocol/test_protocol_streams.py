@@ -73,7 +73,7 @@ def test_a_truncated_record_is_reported(rest: bytes) -> None:
         ("", False),
     ],
 )
-def test_accept(header: str | None, allowed: bool) -> None:
+def test_the_accept_header_decides_whether_json_is_allowed(header: str | None, allowed: bool) -> None:
     assert accepts(header, JSON) is allowed
 
 

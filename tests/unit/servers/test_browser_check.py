@@ -171,7 +171,7 @@ def test_says_what_to_add_to_the_inventory(hosts: Path) -> None:
     assert refused(hosts, "POST", "/v2/apps", {"Origin": "null"})
 
 
-def test_places() -> None:
+def test_equivalent_urls_have_the_same_origin() -> None:
     assert place("http://[fd00::1]/x") == place("[FD00::1]") == WebOrigin("fd00::1", "")
     assert place("https://m1.corp.:443") == place("m1.corp") == WebOrigin("m1.corp", "")
     assert place("http://m1:5050/#/x://y") != place("http://y")

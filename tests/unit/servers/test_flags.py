@@ -134,13 +134,13 @@ def test_value_from_a_file(tmp_path: Path) -> None:
         ("1hrs", 3600, "1hrs"),
     ],
 )
-def test_durations(text: str, seconds: float, written: str) -> None:
+def test_durations_are_parsed_and_formatted(text: str, seconds: float, written: str) -> None:
     assert parse_duration(text) == seconds
     assert format_duration(seconds) == written
 
 
 @pytest.mark.parametrize(("text", "seconds"), [("1/10mins", 600.0), ("4/1secs", 0.25), (" 2 /1mins", 30.0)])
-def test_rates(text: str, seconds: float) -> None:
+def test_rates_are_parsed_and_read_back(text: str, seconds: float) -> None:
     assert RATE.read(text) == seconds
     assert RATE.read(RATE.write(seconds)) == seconds
 
@@ -151,7 +151,7 @@ def test_wrong_rates(text: str) -> None:
         RATE.read(text)
 
 
-def test_percentages() -> None:
+def test_percentages_are_parsed_or_refused() -> None:
     assert [PERCENTAGE.read(text) for text in ("100%", "0%", "12.5%")] == [1.0, 0.0, 0.125]
     assert PERCENTAGE.write(0.125) == "12.5%"
     for text in ("101%", "5", "%", "-1%"):
@@ -166,7 +166,7 @@ def test_passwords_of_zookeeper_are_not_shown() -> None:
 
 
 @pytest.mark.parametrize(("text", "size"), [("32MB", 32 * 2**20), ("1GB", 2**30), ("0B", 0), ("1500KB", 1500 * 2**10)])
-def test_sizes(text: str, size: int) -> None:
+def test_sizes_are_parsed_and_formatted(text: str, size: int) -> None:
     assert parse_size(text) == size
     assert format_size(size) == text
 
@@ -283,7 +283,7 @@ def test_shown_as_recorded(flags: type[Flags], program: str) -> None:
 
 
 @pytest.mark.parametrize("program", ["master", "agent"])
-def test_version(program: str) -> None:
+def test_programs_print_the_version_of_mesos(program: str) -> None:
     command = [sys.executable, "-m", f"mesosctl.runtime.{program}", "--version"]
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == "mesos 1.11.0\n"
 

@@ -132,7 +132,7 @@ def test_links_that_stay_inside(box: Path) -> None:
     assert files(box).read(f"{box}/sub/../sub/deep", 0, None) == (4, b"deep")
 
 
-def test_browsing(box: Path) -> None:
+def test_browse_lists_the_files_of_a_folder(box: Path) -> None:
     async def check(get: Get) -> None:
         status, _, body = await get("/files/browse?path=/box/sub/")
         assert status == 200
@@ -151,7 +151,7 @@ def test_browsing(box: Path) -> None:
     serving(box, check)
 
 
-def test_reading(box: Path) -> None:
+def test_read_returns_part_of_a_file_or_an_error(box: Path) -> None:
     async def check(get: Get) -> None:
         async def read(query: str) -> object:
             status, _, body = await get(f"/files/read?path=/box/{query}")
@@ -178,7 +178,7 @@ def test_reading(box: Path) -> None:
     serving(box, check)
 
 
-def test_downloading(box: Path) -> None:
+def test_download_sends_whole_files_but_no_folders(box: Path) -> None:
     (box / "odd name\n").write_text("odd")
 
     async def check(get: Get) -> None:

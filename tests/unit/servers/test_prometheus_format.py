@@ -63,7 +63,7 @@ def test_agent_has_all_values_of_its_snapshot() -> None:
 
 
 @api_test
-async def test_marathon(api: Api) -> None:
+async def test_marathon_serves_metrics_in_the_text_format(api: Api) -> None:
     answer = await api("GET", "/metrics/prometheus")
     assert answer.headers["Content-Type"] == CONTENT_TYPE
     assert samples(answer.body.decode())["service_mesosphere_marathon_leader", ()] == 1
