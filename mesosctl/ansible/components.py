@@ -31,6 +31,7 @@ from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
 from mesosctl.tasks import settle
 from mesosctl.tasks.common import endpoint
+from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.marathon.secret_keys import are_used as uses_secret_keys
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.safety_checks import identity
@@ -74,16 +75,6 @@ class Part:
 
 
 EVERYTHING = Part()
-
-REMOVE = {
-    "zookeeper": {Role.ZOOKEEPER},
-    "mesos": {Role.MASTER, Role.AGENT},
-    "mesos_service": {Role.MASTER, Role.AGENT},
-    "marathon": {Role.MARATHON},
-    "ingress_service": {Role.INGRESS},
-    "names_service": {Role.NAMES},
-}
-"""The components that remove a service, or files of it, from hosts with none of these roles."""
 
 
 class HostComponents:
@@ -139,7 +130,7 @@ class HostComponents:
 
     def remove_lost_roles(self, *, write: bool, diff: bool, step_timeout: int) -> Done:
         """Remove the services of roles that the host does not have."""
-        names = [name for name, roles in REMOVE.items() if not any(map(self._host.has, roles))]
+        names = removing_lost_roles(self._host)
         return self.apply(names, write=write, diff=diff, step_timeout=step_timeout)
 
     def _apply(self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: Part) -> Done:

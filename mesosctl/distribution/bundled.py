@@ -33,6 +33,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Bundle, Platform
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
 FORMAT = "3"
@@ -45,12 +46,8 @@ MTIME = 315532800
 """1980-01-01, of every file."""
 
 LAUNCHERS = {
-    "sbin/mesos-master": "mesosctl.runtime.master",
-    "sbin/mesos-agent": "mesosctl.runtime.agent",
+    **{program.path: program.module for program in runtime_programs.ALL},
     "libexec/mesos/mesos-executor": "mesosctl.runtime.executor",
-    "libexec/mesos/mesos-ingress": "mesosctl.runtime.ingress",
-    "libexec/mesos/mesos-names": "mesosctl.runtime.names",
-    "marathon/bin/start": "mesosctl.runtime.marathon",
 }
 LINKS = {
     "sbin/mesos-slave": "mesos-agent",

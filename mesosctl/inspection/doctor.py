@@ -34,9 +34,9 @@ from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.monitoring.component import UNDELIVERED
-from mesosctl.tasks.names.component import Resolvers
 from mesosctl.tasks.refusal import SHOWN
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
+from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.text import plural
@@ -293,21 +293,28 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
     for component in COMPONENTS:
         health = status.healths.get(component.probe.summary_key)
         hosts = tuple(host.name for host in cluster.with_role(component.role))
-        if isinstance(health, Masters):
-            absent = sum(host.name in explained for host in cluster.with_role(Role.AGENT))
-            if replace(health, agents=health.agents + absent).healthy:
-                continue  # the masters only miss agents that are listed already
-        marathons = status.healths.get("marathon")
-        is_without_marathon = marathons is not None and not marathons.healthy
-        if isinstance(health, Resolvers) and is_without_marathon and health.only_lacks_marathon:
+        if not health or health.healthy or explained.intersection(hosts):
             continue
-        if health and not health.healthy and not explained.intersection(hosts):
-            told = health.describe(unasked)
-            evidence = "; ".join(filter(None, (told.trouble, told.verdict, *told.details)))
-            fix = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
-            if isinstance(health, Resolvers) and health.fix:
-                fix = health.fix
-            yield Cause(f"{component.role}-unhealthy", f"{component.title} not healthy", hosts, evidence, fix)
+        if component.probe.is_symptom(health, status.healths) or _only_misses_agents(cluster, health, explained):
+            continue
+
+        description = health.describe(unasked)
+        restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
+        yield Cause(
+            id=f"{component.role}-unhealthy",
+            what=f"{component.title} not healthy",
+            hosts=hosts,
+            evidence="; ".join(filter(None, (description.trouble, description.verdict, *description.details))),
+            fix=component.probe.fix(health) or restart,
+        )
+
+
+def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -> bool:
+    """Whether this is about masters that would be healthy with the agents that are already listed."""
+    if not isinstance(health, Masters):
+        return False
+    absent = [host for host in cluster.with_role(Role.AGENT) if host.name in explained]
+    return replace(health, agents=health.agents + len(absent)).healthy
 
 
 def _orphans(status: ClusterStatus) -> Iterator[Cause]:

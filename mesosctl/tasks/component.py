@@ -2,8 +2,8 @@
 
 Commands loop over `mesosctl.tasks.components.COMPONENTS` and name none of them. A new component is a module with a
 `Component`, its templates and its acceptance checks; `tests/unit/components/test_components.py` says what is missing.
-Its ports are in `mesosctl.tasks.ports` and its keys in `mesosctl.inventory.spec`, so that an inventory is validated
-without importing any component.
+Its ports are in `mesosctl.tasks.ports` and its keys in `mesosctl.tasks.sections`, so that an inventory is validated
+without importing any component. A program of the bundled runtime is declared in `mesosctl.tasks.runtime_programs`.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Resource
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.runtime_programs import RuntimeProgram
 from mesosctl.tasks.status import Probe
 
 
@@ -50,6 +51,10 @@ class Component:
     role: Role
     service: str
     """Name of its unit or init script."""
+    program: RuntimeProgram | None = None
+    """The program of the bundled runtime that the service runs, with its login; None if it runs other software."""
+    may_restart_unattended: bool = False
+    """Whether its unit may restart on all hosts at once, as it does when the system upgrades a library by itself."""
     title: str
     stage: str
     """The stage of `bootstrap` that starts it."""
@@ -71,6 +76,11 @@ class Component:
     nothing can be changed that way."""
     refusals: Callable[[Cluster, Host, Facts], Iterable[Refusal]] = lambda cluster, host, facts: ()
     """The reasons why a host cannot have what the component needs. Checked on every host."""
+    removed_by: tuple[str, ...]
+    """The modules, by their names in `STAGES`, that remove it from a host which has lost the role. Ansible needs
+    them, because it no longer applies the component's own role there."""
+    rollback_loss: Callable[[Cluster], str] = lambda cluster: ""
+    """What users lose by a rollback to a release without it. "" if every release has it."""
     leftovers: Callable[[Cluster, Host, Facts], list[Resource]] = _nothing
     """Files that former settings may have left on a host. `reset` removes them as well."""
     before_reset: Callable[[Facts], list[Resource]] = lambda facts: []

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
@@ -29,3 +29,11 @@ def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
 def of(host: Host) -> tuple[Component, ...]:
     """The components of a host."""
     return tuple(component for component in COMPONENTS if host.has(component.role))
+
+
+def removing_lost_roles(host: Host) -> list[str]:
+    """The modules that remove the components which a host does not have. Those that it also needs for another
+    component are left out: they have been applied with that one."""
+    by_role = {component.role: component.removed_by for component in COMPONENTS}
+    applied = {name for component in of(host) for name in component.removed_by}
+    return list(dict.fromkeys(name for role in Role for name in by_role[role] if name not in applied))

@@ -7,20 +7,25 @@ ZooKeeper and the masters their quorum. It still lists them as outdated.
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import File, Resource
+from mesosctl.tasks import components
 
 TITLE = "needrestart"
 
 PATH = "/etc/needrestart/conf.d/mesosctl.conf"
-CONTENT = r"""# Written by mesosctl. These services restart one host at a time.
-$nrconf{override_rc}{qr(^(zookeeper|mesos-master|mesos-agent|marathon)\.service$)} = 0;
-"""
-_OPTIONAL = {
-    role: rf"$nrconf{{override_rc}}{{qr(^mesos-{role}\.service$)}} = 0;" + "\n" for role in (Role.INGRESS, Role.NAMES)
-}
+_HEAD = "# Written by mesosctl. These services restart one host at a time.\n"
+_ON_EVERY_HOST = ("zookeeper", "mesos-master", "mesos-agent", "marathon")
+"""Other services are only listed on their hosts, so that a new component does not change the file everywhere."""
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    content = CONTENT + "".join(line for role, line in _OPTIONAL.items() if host.has(role))
-    return [File(path=PATH, content=content)] if facts.needrestart else []
+    if not facts.needrestart:
+        return []
+    services = {component.service for component in components.of(host) if not component.may_restart_unattended}
+    patterns = [f"({'|'.join(_ON_EVERY_HOST)})", *sorted(services.difference(_ON_EVERY_HOST))]
+    return [File(path=PATH, content=_HEAD + "".join(map(_exemption, patterns)))]
+
+
+def _exemption(pattern: str) -> str:
+    return rf"$nrconf{{override_rc}}{{qr(^{pattern}\.service$)}} = 0;" + "\n"

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
@@ -16,9 +17,9 @@ from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.operations.users import STEP as USERS_STEP
 from mesosctl.resources.program import Mode
-from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
+from mesosctl.tasks.component import Component
+from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import logins
-from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
@@ -54,27 +55,13 @@ class Rollback(Operation[RollbackPlan, Outcome]):
             )
         upgrade.refuse_rollback(former)
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
-        running = upgrade.meant_to_run(list(before.values()))
-        lost = [each for each in (INGRESS, NAMES) if each.role in former.lacks and context.cluster.with_role(each.role)]
-        running = {name: services - {each.service for each in lost} for name, services in running.items()}
-        steps = upgrade.rollback_steps(running, former.packages)
         cluster = logins.with_users_of_servers(context.cluster, context.facts)
-        if cluster.users and "users" not in former.lacks:  # the restored files may have a user who was removed since
-            steps.insert(1, USERS_STEP)
-        steps[:0] = map(stop_step, lost)
+        steps = _steps(cluster, former, before)
         plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?", guarded=False)
+
         losses = list(_lost_settings(cluster, former.lacks))
-        named: set[str] = set()
-        if new_fields.could_lose(former.lacks) and cluster.with_role(Role.MARATHON):
-            # A rollback must also work while Marathon is down.
-            if apps := listing.as_surveyed(context, without=(), with_jobs=True):
-                keeps_names = NAMES not in lost and bool(cluster.with_role(Role.NAMES))
-                casualties = new_fields.casualties(apps, former.lacks, keeps_names=keeps_names)
-                losses += map(str, casualties)
-                losses += _unfinished_transfers(context) if "moves" in former.lacks else []
-                named = {id for group in casualties for id in group.ids}
-            else:
-                losses.append("cannot check whether apps and jobs use what the previous version lacks")
+        losses_of_apps, named = _lost_by_apps(context, former.lacks)
+        losses += losses_of_apps
         return RollbackPlan(**plan.fields(), former=former, hosts=hosts, before=before, losses=losses, named=named)
 
     def impact(self, plan: RollbackPlan, context: Context) -> Impact:
@@ -83,6 +70,39 @@ class Rollback(Operation[RollbackPlan, Outcome]):
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
         mode = Mode(write=True, diff=context.diff)
         return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, guarded=False, final=True))
+
+
+def _lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:
+    """The cluster's components that the previous version does not have."""
+    return [component for component in COMPONENTS if component.role in lacks and cluster.with_role(component.role)]
+
+
+def _steps(cluster: Cluster, former: upgrade.Former, statuses: Mapping[str, HostStatus]) -> list[Step]:
+    lost = _lost_components(cluster, former.lacks)
+    lost_services = {component.service for component in lost}
+    running = upgrade.meant_to_run(list(statuses.values()))
+    remaining = {name: services - lost_services for name, services in running.items()}
+    steps = upgrade.rollback_steps(remaining, former.packages)
+    if cluster.users and "users" not in former.lacks:  # the restored files may have a user who was removed since
+        steps.insert(1, USERS_STEP)
+    return [*map(stop_step, reversed(lost)), *steps]
+
+
+def _lost_by_apps(context: Context, lacks: Collection[str]) -> tuple[list[str], set[str]]:
+    """What apps, pods and jobs use and the previous version lacks, and the ids of those."""
+    cluster = context.cluster
+    if not (new_fields.could_lose(lacks) and cluster.with_role(Role.MARATHON)):
+        return [], set()
+    apps = listing.as_surveyed(context, without=(), with_jobs=True)
+    if not apps:  # a rollback must also work while Marathon is down
+        return ["cannot check whether apps and jobs use what the previous version lacks"], set()
+
+    keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
+    casualties = new_fields.casualties(apps, lacks, keeps_names=keeps_names)
+    losses = [str(group) for group in casualties]
+    if "moves" in lacks:
+        losses += _unfinished_transfers(context)
+    return losses, {id for group in casualties for id in group.ids}
 
 
 def _unfinished_transfers(context: Context) -> list[str]:
@@ -106,17 +126,9 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
     """What the inventory declares, and the previous version lacks."""
     if "users" in lacks:
         yield from _lost_accounts(cluster)
-    if "names" in lacks and cluster.with_role(Role.NAMES):
-        yield (
-            "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from the "
-            "inventory"
-        )
-    if "ingress" in lacks and (ingresses := [host.name for host in cluster.with_role(Role.INGRESS)]):
-        yield (
-            f"the previous version has no ingress: {host_list(ingresses, 60)} will stop working as one; remove that "
-            "role from the inventory"
-        )
-    elif "ingress_policy" in lacks and cluster.with_role(Role.INGRESS):
+    for component in _lost_components(cluster, lacks):
+        yield component.rollback_loss(cluster)
+    if "ingress_policy" in lacks and "ingress" not in lacks and cluster.with_role(Role.INGRESS):
         yield from _lost_policy(cluster.settings(Ingress))
     if "alerts" in lacks and cluster.settings(Monitoring).alerts.has_receivers:
         yield (

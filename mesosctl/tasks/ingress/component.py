@@ -11,13 +11,14 @@ from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Directory, FileReverted, Resource
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, asked
-from mesosctl.text import plural, printable
+from mesosctl.text import host_list, plural, printable
 
 PORT_IN_USE = "service-port-in-use"
 _SHOWN_PROBLEMS = 3
@@ -161,6 +162,11 @@ def address(cluster: Cluster, host: Host) -> str:
     return f"http://{endpoint(host.address, cluster.settings(Ingress).http_port)}"
 
 
+def _rollback_loss(cluster: Cluster) -> str:
+    hosts = host_list([host.name for host in cluster.with_role(Role.INGRESS)], 60)
+    return f"the previous version has no ingress: {hosts} will stop working as one; remove that role from the inventory"
+
+
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if service.FOLDER not in facts.ownership.paths:
         return []
@@ -171,14 +177,17 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 COMPONENT = Component(
     role=Role.INGRESS,
     service=service.SERVICE,
+    program=runtime_programs.INGRESS,
     title="Ingress",
     stage="ingress",
     group="mesos_ingress",
+    removed_by=("ingress_service",),
     folders=lambda cluster, host: Folders(data=(cluster.settings(Ingress).data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 128,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=address,
+    rollback_loss=_rollback_loss,
     leftovers=_leftovers,
     probe=Probe(
         title="Ingress",

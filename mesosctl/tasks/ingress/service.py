@@ -14,7 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import ingress_principal
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Packages, Resource, Service, ServiceRemoved
-from mesosctl.tasks import ports
+from mesosctl.tasks import ports, runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.local_http import get
@@ -27,12 +27,12 @@ from mesosctl.templates import render
 
 TITLE = "Ingress"
 
-SERVICE = "mesos-ingress"
+SERVICE = runtime_programs.INGRESS.service
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
 FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, STATUS_FILE = f"{FOLDER}/settings.json", f"{RUN_DIR}/status.json"
 IDENTITY_FILE, POLICY_FILE = f"{FOLDER}/identity.json", f"{FOLDER}/policy.json"
-PROGRAM = f"{CURRENT}/libexec/mesos/{SERVICE}"
+PROGRAM = f"{CURRENT}/{runtime_programs.INGRESS.path}"
 PROBE = f"{PROGRAM} {SETTINGS_FILE} --probe"
 """A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")

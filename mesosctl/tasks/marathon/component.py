@@ -14,7 +14,7 @@ from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Resource
-from mesosctl.tasks import set_aside
+from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed, unpacked
 from mesosctl.tasks.marathon import configuration, service
@@ -167,9 +167,11 @@ def _open_to_all(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.MARATHON,
     service=configuration.NAME,
+    program=runtime_programs.MARATHON,
     title="Marathon",
     stage="marathons",
     group="marathon",
+    removed_by=("marathon",),
     folders=lambda cluster, host: Folders(logs=(cluster.mesos.log_dir,)),
     entries=Entries(logs=LOG_ENTRIES),
     memory_mb=lambda cluster: 768,

@@ -11,7 +11,7 @@ from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Resource
-from mesosctl.tasks import set_aside
+from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.mesos import service
@@ -98,9 +98,11 @@ def _open_to_all(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.AGENT,
     service=service.AGENT,
+    program=runtime_programs.AGENT,
     title="Agents",
     stage="agents",
     group="mesos_agent",
+    removed_by=("mesos", "mesos_service"),
     folders=lambda cluster, host: Folders(data=(cluster.agent(host).work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=AGENT_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,

@@ -18,6 +18,7 @@ from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Clusterd, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
 from mesosctl.tasks.mesos import executor_tls, fault_domain, logins, offered, registry_logins, task_user
@@ -48,7 +49,7 @@ FILES = (
 )
 """Files of mesosctl in the configuration directory."""
 
-PROGRAMS = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent"}
+PROGRAMS = {program.role: program.service for program in (runtime_programs.MASTER, runtime_programs.AGENT)}
 
 MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
 DISK_ENTRIES = ("volumes/roles/", "volumes/trash/")

@@ -17,8 +17,9 @@ from mesosctl.logins import LoginEntry, LoginKind, format_logins, hash_password
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.users import Users, format_users, merge_users
-from mesosctl.model.vault import AGENT, MARATHON, METRICS, NAMES, OPERATOR, agent_principal, ingress_principal
+from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
 from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import agent_hostname, configuration_directory
 
 FILES = {Role.MASTER: "master-logins.json", Role.AGENT: "agent-logins.json", Role.MARATHON: "marathon-logins.json"}
@@ -77,11 +78,12 @@ def is_reserved(cluster: Cluster, name: str) -> bool:
         AGENT,
         MARATHON,
         METRICS,
-        NAMES,
         at_marathon.partition(":")[0],
         *(granted.credentials if granted else ()),
     }
-    return name in taken or name.startswith((agent_principal(""), ingress_principal("")))
+    if name in taken or name.startswith(agent_principal("")):
+        return True
+    return any(program.login.reserves(name) for program in runtime_programs.ALL if program.login)
 
 
 def _people(cluster: Cluster, users: Users) -> Iterator[LoginEntry]:
@@ -157,9 +159,10 @@ def _of_servers(cluster: Cluster, role: Role, accepts_shared: bool, users: Users
 
 
 def _of_marathon(cluster: Cluster) -> Iterator[LoginEntry]:
-    yield from (_derived(cluster, ingress_principal(host.name), "ingress") for host in cluster.with_role(Role.INGRESS))
-    if cluster.with_role(Role.NAMES):
-        yield _derived(cluster, NAMES, "names")
+    for program in runtime_programs.ALL:
+        if login := program.login:
+            names = dict.fromkeys(login.name_on(host) for host in cluster.with_role(program.role))
+            yield from (_derived(cluster, name, login.kind) for name in names)
 
 
 def _of_agent(cluster: Cluster, host: Host) -> Iterator[LoginEntry]:

@@ -14,7 +14,7 @@ from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Resource
-from mesosctl.tasks import set_aside
+from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed, unpacked
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
@@ -204,9 +204,11 @@ def _open_to_all(cluster: Cluster, host: Host) -> str:
 COMPONENT = Component(
     role=Role.MASTER,
     service=service.MASTER,
+    program=runtime_programs.MASTER,
     title="Masters",
     stage="masters",
     group="mesos_master",
+    removed_by=("mesos", "mesos_service"),
     folders=lambda cluster, host: Folders(data=(cluster.mesos.master.work_dir,), logs=(cluster.mesos.log_dir,)),
     entries=Entries(data=configuration.MASTER_ENTRIES, logs=configuration.LOG_ENTRIES),
     folders_in_use=_folders_in_use,

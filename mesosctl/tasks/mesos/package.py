@@ -10,15 +10,16 @@ from __future__ import annotations
 
 import functools
 import hashlib
+from collections.abc import Iterator
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosPackages, MesosTarball
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.apt_key import signing_key
 from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
-from mesosctl.tasks.mesos.configuration import programs_of
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE, runtime_of
 from mesosctl.tasks.proxy_url import environment
@@ -117,39 +118,53 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not runs_mesos(host):
         return []
     source = cluster.distribution
-    found: list[Resource] = [
-        File(path=LINKER, content=f"{cluster.mesos.prefix}/lib\n")
-        if isinstance(source, MesosTarball)
-        else FileReverted(path=LINKER)
+    return [
+        _linker_path(cluster),
+        *_prerequisites(cluster, host, facts),
+        *(_packages(cluster, source, host, facts) if isinstance(source, MesosPackages) else _no_packages(facts)),
+        *_releases(cluster, host, facts),
+        *links(cluster, host, facts),
     ]
-    bundle: Bundle | None = None
-    ours: Bundle | None = None
-    if runs_bundled(cluster, host, facts):
-        python = python_of(facts)
-        if python and python.package and facts.package_manager:
-            found.append(_of_system(cluster, facts, python.package))
-        platform = platform_of(host, facts)
-        ours = cluster.bundles.get(platform) if platform else None
+
+
+def _linker_path(cluster: Cluster) -> Resource:
+    if isinstance(cluster.distribution, MesosTarball):
+        return File(path=LINKER, content=f"{cluster.mesos.prefix}/lib\n")
+    return FileReverted(path=LINKER)
+
+
+def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packages]:
+    """The packages of the host's system that the programs need."""
+    if not facts.package_manager:
+        return
+    python = python_of(facts) if runs_bundled(cluster, host, facts) else None
+    if python and python.package:
+        yield _of_system(cluster, facts, python.package)
+
+    source = cluster.distribution
+    if isinstance(source, MesosTarball) and runtime_of(cluster, source) == APACHE:
+        if libraries := LIBRARIES.get(facts.package_manager):
+            yield _of_system(cluster, facts, *libraries)
+    elif isinstance(source, Clusterd):
+        yield _of_system(cluster, facts, *LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
+
+    if cluster.secure or cluster.mesos.tls:  # hosts query their own programs
+        yield _of_system(cluster, facts, "openssl")
+
+
+def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The release in use, and the bundled one beside it if only Marathon runs from that."""
+    source, services = cluster.distribution, runtime_programs.services_of(host)
+    platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
+    bundled = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
-        bundle = ours
-    elif isinstance(source, MesosTarball):
-        bundle = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
-        libraries = LIBRARIES.get(facts.package_manager)
-        if libraries and runtime_of(cluster, source) == APACHE:
-            found.append(_of_system(cluster, facts, *libraries))
-    elif isinstance(source, Clusterd) and facts.package_manager:
-        names = (*LIBRARIES[facts.package_manager], *clusterd.libraries(facts))
-        found.append(_of_system(cluster, facts, *names))
-    if (cluster.secure or cluster.mesos.tls) and facts.package_manager:  # hosts query their own programs
-        found.append(_of_system(cluster, facts, "openssl"))
-    found += _packages(cluster, source, host, facts) if isinstance(source, MesosPackages) else _no_packages(facts)
-    if bundle:
-        found += _release(bundle, CURRENT, _run_from_it(host))
-    elif source != "bundled":
-        found.append(FileReverted(path=CURRENT, notify=_run_from_it(host)))
-    if ours and source != "bundled":
-        found += _release(ours, MARATHON_RELEASE, ("marathon",))
-    return found + links(cluster, host, facts)
+        return _release(bundled, CURRENT, services) if bundled else []
+
+    for_marathon = _release(bundled, MARATHON_RELEASE, ("marathon",)) if bundled else []
+    if isinstance(source, MesosTarball):
+        tarball = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
+        return [*_release(tarball, CURRENT, services), *for_marathon]
+    return [FileReverted(path=CURRENT, notify=services), *for_marathon]
 
 
 def _of_system(cluster: Cluster, facts: Facts, *names: str) -> Packages:
@@ -175,12 +190,6 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     elif host.has(Role.MARATHON):
         found.append(_links(MARATHON, home, released=released, some=source == "bundled"))
     return found
-
-
-def _run_from_it(host: Host) -> tuple[str, ...]:
-    """The services that run from the present release."""
-    others = {Role.MARATHON: "marathon", Role.INGRESS: "mesos-ingress", Role.NAMES: "mesos-names"}
-    return (*programs_of(host), *(service for role, service in others.items() if host.has(role)))
 
 
 def _release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
@@ -251,7 +260,7 @@ def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts)
         names=source.packages,
         manager=facts.package_manager,
         proxy=environment(cluster),
-        notify=_run_from_it(host),
+        notify=runtime_programs.services_of(host),
     )
     if not source.repository:
         return [*_no_packages(facts), packages]

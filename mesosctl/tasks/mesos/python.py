@@ -9,6 +9,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosTarball, Platform
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
 
 OLDEST = (3, 11)
@@ -29,7 +30,7 @@ class Python(NamedTuple):
 
 def runs_mesos(host: Host) -> bool:
     """Whether a host needs a release of Mesos. Apache's Marathon does, because it loads the library."""
-    return any(host.has(role) for role in (Role.MASTER, Role.AGENT, Role.MARATHON, Role.INGRESS))
+    return any(host.has(program.role) for program in runtime_programs.ALL)
 
 
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:

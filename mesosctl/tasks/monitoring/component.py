@@ -183,9 +183,11 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 COMPONENT = Component(
     role=Role.MONITORING,
     service=configuration.SERVICE,
+    may_restart_unattended=True,
     title="Monitoring",
     stage="monitoring",
     group="monitoring",
+    removed_by=(),  # Ansible applies its role to every host
     folders=lambda cluster, host: Folders(data=(cluster.settings(Monitoring).data_dir,)),
     entries=Entries(data=programs.DATA_ENTRIES),
     memory_mb=lambda cluster: 512,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
@@ -11,10 +11,11 @@ from mesosctl.frozen import frozen
 from mesosctl.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked
+from mesosctl.tasks.status import Description, Health, HostStatus, Probe, asked
 from mesosctl.text import plural, printable
 
 _SHOWN_PROBLEMS = 3
@@ -133,6 +134,18 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     )
 
 
+def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health]) -> bool:
+    marathons = healths.get("marathon")
+    return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
+
+
+def _rollback_loss(cluster: Cluster) -> str:
+    return (
+        "the previous version has no names: tasks will not resolve .mesos or reach VIPs; remove `names` from the "
+        "inventory"
+    )
+
+
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if service.FOLDER not in facts.ownership.paths:
         return []
@@ -143,15 +156,27 @@ def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 COMPONENT = Component(
     role=Role.NAMES,
     service=service.SERVICE,
+    program=runtime_programs.NAMES,
     title="Names",
     stage="names",
     group="mesos_names",
+    removed_by=("names_service",),
     folders=lambda cluster, host: Folders(data=(cluster.names.data_dir,)),
     entries=Entries(data=service.DATA_ENTRIES),
     memory_mb=lambda cluster: 96,
     log=lambda cluster: "/dev/null",  # the journal has everything
     address=lambda cluster, host: endpoint(service.network_of(cluster.names).resolver, 53),
+    rollback_loss=_rollback_loss,
     leftovers=_leftovers,
-    probe=Probe(title="Names", key="names", summary_key="names", ask=ask, read=read, judge=judge),
+    probe=Probe(
+        title="Names",
+        key="names",
+        summary_key="names",
+        ask=ask,
+        read=read,
+        judge=judge,
+        is_symptom=_is_symptom,
+        fix=lambda resolvers: resolvers.fix,
+    ),
     refusals=service.refusals,
 )

@@ -28,6 +28,7 @@ from mesosctl.resources.types import (
     Service,
     ServiceRemoved,
 )
+from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress.service import can_run_haproxy, haproxy_package
 from mesosctl.tasks.mesos import logins
@@ -39,7 +40,7 @@ from mesosctl.templates.filters import sh
 
 TITLE = "Names"
 
-SERVICE = "mesos-names"
+SERVICE = runtime_programs.NAMES.service
 UNIT = f"/etc/systemd/system/{SERVICE}.service"
 FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, NETWORK_SCRIPT, STATUS_FILE = f"{FOLDER}/settings.json", f"{FOLDER}/network", f"{RUN_DIR}/status.json"
@@ -100,7 +101,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.NAMES):
         return _removal(facts) if FOLDER in facts.ownership.paths else []
     declared = cluster.names
-    unit = NamesUnit(cluster.name, f"{CURRENT}/libexec/mesos/{SERVICE}", SETTINGS_FILE, NETWORK_SCRIPT, RUN_DIR)
+    unit = NamesUnit(
+        cluster=cluster.name,
+        program=f"{CURRENT}/{runtime_programs.NAMES.path}",
+        settings=SETTINGS_FILE,
+        network=NETWORK_SCRIPT,
+        run_dir=RUN_DIR,
+    )
     has_ufw = cluster.firewall is FirewallMode.MANAGED and bool(facts.firewall.ufw)
     return [
         *_packages(cluster, facts),
@@ -125,6 +132,8 @@ def _removal(facts: Facts) -> list[Resource]:
 
 def resolves(cluster: Cluster) -> str:
     """A sh command that succeeds if the resolver answers for `master.mesos`. Not every host has a DNS client."""
+    # The id "mn", flags that ask for recursion, and one question for an A record. The answer must begin with that id,
+    # and with the flags of an authoritative answer without an error.
     query = r"mn\1\0\0\1\0\0\0\0\0\0\6master\5mesos\0\0\1\0\1"
     ask = f"exec 3<>/dev/udp/{network_of(cluster.names).resolver}/53 && printf '{query}' >&3 && head -c 4 <&3"
     return f"timeout 5 bash -c {sh(ask)} 2>/dev/null | od -An -tx1 | grep -q '6d 6e 85 80'"

@@ -187,6 +187,7 @@ COMPONENT = Component(
     title="ZooKeeper",
     stage="zookeeper",
     group="zookeeper",
+    removed_by=("zookeeper",),
     folders=lambda cluster, host: _folders(cluster),
     entries=Entries(data=DATA_ENTRIES, logs=LOG_ENTRIES),
     folders_in_use=_folders_in_use,

@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Host names and limits, as mesosctl bootstrap sets them
     description:
-      - Applies the components lost_hosts, hosts_file, firewall, limits, needrestart of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       common_inventory:
         type: str

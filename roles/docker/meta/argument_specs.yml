@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: The Docker engine of Mesos agents, as mesosctl bootstrap sets it up
     description:
-      - Applies the components docker_repository, docker of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       docker_inventory:
         type: str

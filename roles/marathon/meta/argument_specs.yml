@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Marathon, as mesosctl bootstrap sets it up
     description:
-      - Applies the components tools, java, mesos_package, marathon, marathon_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       marathon_inventory:
         type: str

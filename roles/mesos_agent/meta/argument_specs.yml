@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Mesos agents, as mesosctl bootstrap sets them up
     description:
-      - Applies the components tools, mesos_package, mesos, mesos_service, mesos_agent_service, mesos_releases of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       mesos_agent_inventory:
         type: str

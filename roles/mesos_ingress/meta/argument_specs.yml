@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: The ingress, as mesosctl bootstrap sets it up
     description:
-      - Applies the components lost_hosts, hosts_file, firewall, tools, mesos_package, ingress_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       mesos_ingress_inventory:
         type: str

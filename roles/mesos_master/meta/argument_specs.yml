@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Mesos masters, as mesosctl bootstrap sets them up
     description:
-      - Applies the components tools, mesos_package, mesos, mesos_service, mesos_master_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       mesos_master_inventory:
         type: str

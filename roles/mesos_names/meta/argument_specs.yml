@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Names and VIPs, as mesosctl bootstrap sets them up
     description:
-      - Applies the components lost_hosts, hosts_file, firewall, tools, mesos_package, names_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       mesos_names_inventory:
         type: str

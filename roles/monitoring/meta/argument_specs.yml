@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: Prometheus, Alertmanager and node exporters, as mesosctl bootstrap sets them up
     description:
-      - Applies the components tools, monitoring_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       monitoring_inventory:
         type: str

@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: The proxy settings of every tool, as mesosctl bootstrap sets them
     description:
-      - Applies the components proxy, socat of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       proxy_inventory:
         type: str

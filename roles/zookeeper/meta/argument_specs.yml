@@ -3,7 +3,7 @@ argument_specs:
   main:
     short_description: A ZooKeeper ensemble, as mesosctl bootstrap sets it up
     description:
-      - Applies the components tools, java, zookeeper_package, zookeeper, zookeeper_service of mesosctl.
+      - Applies the components of mesosctl that tasks/main.yml lists.
     options:
       zookeeper_inventory:
         type: str

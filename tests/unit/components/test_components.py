@@ -1,46 +1,100 @@
 """Every component is complete: what a new one lacks is named here."""
 
+import functools
+import importlib.util
+import json
+import re
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
+import yaml
 
 import mesosctl
 from mesosctl import tasks
+from mesosctl.facts import assumed
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Role
-from mesosctl.tasks import ports
+from mesosctl.model import GIVEN_ROLES, Role
+from mesosctl.operations.upgrade.steps import FEATURES
+from mesosctl.resources.types import Directory, File, FileReverted, Service, ServiceRemoved
+from mesosctl.tasks import components, needrestart, ports, runtime_programs
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.mesos import logins
 
 ROOT = Path(mesosctl.__file__).parents[1]
+FACTS = assumed("debian")
+WITH_PROGRAM = [component for component in COMPONENTS if component.program]
+WITH_LOGIN = [component for component in WITH_PROGRAM if component.program.login]
+
+
+def for_all(chosen):
+    return pytest.mark.parametrize("component", chosen, ids=lambda component: component.role)
+
+
+def loaded(**settings):
+    """An inventory whose one host has every component."""
+    hosts = {"h1": {"address": "10.0.0.1", "zookeeper_id": 1, "roles": GIVEN_ROLES}}
+    document = {"name": "components", "hosts": hosts, **settings}
+    document["names"] = {"enabled": True, **document.get("names", {})}
+    return read_bytes(json.dumps(document).encode(), Path("inventory.yaml"))
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    return loaded().cluster
+
+
+def resources(names, cluster, host, facts=FACTS):
+    return [resource for name in names for resource in tasks.module_of(name).resources(cluster, host, facts)]
+
+
+def unit_path(component):
+    return f"/etc/systemd/system/{component.service}.service"
 
 
 def test_every_role_has_a_component():
     assert sorted(component.role for component in COMPONENTS) == sorted(Role)
 
 
-@pytest.mark.parametrize("component", COMPONENTS, ids=lambda component: component.role)
+def test_services_start_in_the_order_of_the_stages():
+    stages = [component.stage for component in COMPONENTS]
+    assert stages == [stage.name for stage in tasks.STAGES if stage.name in stages]
+
+
+def test_every_program_of_the_runtime_belongs_to_one_component():
+    assert sorted(component.program.path for component in WITH_PROGRAM) == sorted(
+        program.path for program in runtime_programs.ALL
+    )
+
+
+@for_all(COMPONENTS)
 class TestComponent:
-    def test_its_stage_starts_its_service(self, component):
-        assert tasks.stage(component.stage).components
+    def test_its_stage_runs_its_service(self, component, cluster):
+        in_stage = tasks.resources_of(tasks.stage(component.stage), cluster, cluster.hosts[0], FACTS)
+        assert component.service in [resource.name for resource in in_stage if isinstance(resource, Service)]
 
-    def test_services_start_in_the_order_of_the_stages(self, component):
-        order = [stage.name for stage in tasks.STAGES]
-        earlier = COMPONENTS[: COMPONENTS.index(component)]
-        assert all(order.index(other.stage) < order.index(component.stage) for other in earlier)
+    def test_its_first_port_is_that_of_its_service(self, component, cluster):
+        assert all(port.program == component.service for port in ports.of_role(cluster, component.role)[:1])
 
-    def test_its_first_port_is_that_of_its_service(self, component):
-        inventory = b"{name: c, hosts: {h1: {roles: [zookeeper, master]}}}"
-        own = ports.of_role(read_bytes(inventory, Path("inventory.yaml")).cluster, component.role)
-        assert [port.program for port in own[:1]] == [component.service] * (component.role is not Role.NAMES)
+    def test_needrestart_leaves_it_alone_unless_it_may_restart(self, component, cluster):
+        [file] = needrestart.resources(cluster, cluster.hosts[0], replace(FACTS, needrestart=True))
+        patterns = re.findall(r"qr\((.*)\)\}", file.content)
+        is_exempt = any(re.search(pattern, f"{component.service}.service") for pattern in patterns)
+        assert is_exempt is not component.may_restart_unattended
 
-    def test_it_has_an_ansible_role(self, component):
-        folder = ROOT / "roles" / component.group
-        assert {path.name for path in folder.iterdir()} >= {"README.md", "defaults", "meta", "molecule", "tasks"}
-        assert f"role: {component.group}" in (ROOT / "roles" / "site.yml").read_text()
+    def test_its_folders_must_not_belong_to_the_system(self, component, cluster):
+        """The keys are listed in `mesosctl.inventory.checks`, which imports no component."""
+        host = cluster.hosts[0]
+        folders = component.folders(cluster, host).all
+        everything = resources(tasks.COMPONENT_NAMES, cluster, host)
+        keys = {item.key for item in everything if isinstance(item, Directory) and item.path in folders and item.key}
+        assert keys
+        for key in keys:
+            setting = functools.reduce(lambda value, name: {name: value}, reversed(key.split(".")), "/proc")
+            assert "/proc belongs to the operating system" in [error.message for error in loaded(**setting).errors], key
 
-    @pytest.mark.parametrize("page", ["docs/ansible.md", "roles/README.md"])
-    def test_its_ansible_group_is_documented(self, component, page):
-        assert f"`{component.group}`" in (ROOT / page).read_text()
+    def test_rollback_names_it_if_a_release_lacks_it(self, component, cluster):
+        assert bool(component.rollback_loss(cluster)) is (component.role in FEATURES)
 
     def test_it_has_acceptance_checks(self, component):
         suite = ROOT / "mesosctl" / "verify" / "suite"
@@ -50,3 +104,93 @@ class TestComponent:
         others = [other.probe for other in COMPONENTS if other is not component]
         assert component.probe.key not in [other.key for other in others]
         assert component.probe.summary_key not in [other.summary_key for other in others if other.summary_key]
+
+
+@for_all(WITH_PROGRAM)
+def test_a_program_exists_and_has_the_role_and_service_of_its_component(component):
+    assert (component.program.role, component.program.service) == (component.role, component.service)
+    assert importlib.util.find_spec(f"{component.program.module}.__main__")
+
+
+@for_all(WITH_LOGIN)
+def test_a_login_is_on_its_host_and_known_to_marathon_and_no_user_can_take_it(component, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    secured = loaded(secure=True).cluster
+    host, login = secured.hosts[0], component.program.login
+    name = login.name_on(host)
+    in_stage = tasks.resources_of(tasks.stage(component.stage), secured, host, FACTS)
+    credential = f"{name}:{secured.vault.derived_passwords(name)[0]}"
+    assert any(credential in file.content for file in in_stage if isinstance(file, File) and file.secret)
+
+    [of_marathon] = [file for file in logins.resources(secured, host, FACTS) if "marathon" in file.path]
+    assert f'"{name}"' in of_marathon.content
+    assert logins.is_reserved(secured, name)
+
+
+@for_all([component for component in COMPONENTS if component.removed_by])
+def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, cluster):
+    before = resources(tasks.COMPONENT_NAMES, cluster, cluster.hosts[0])
+    paths = frozenset(resource.path for resource in before if isinstance(resource, File | Directory))
+    facts = replace(FACTS, enabled=frozenset({component.service}), ownership=replace(FACTS.ownership, paths=paths))
+    host = replace(cluster.hosts[0], roles=frozenset())
+    removal = resources(component.removed_by, cluster, host, facts)
+    assert component.service in [resource.name for resource in removal if isinstance(resource, ServiceRemoved)]
+    assert unit_path(component) in [resource.path for resource in removal if isinstance(resource, FileReverted)]
+
+
+@pytest.mark.parametrize(
+    ("roles", "modules"),
+    [
+        ((), ["zookeeper", "mesos", "mesos_service", "marathon", "ingress_service", "names_service"]),
+        ((Role.MASTER,), ["zookeeper", "marathon", "ingress_service", "names_service"]),
+        ((Role.AGENT, Role.MARATHON), ["zookeeper", "ingress_service"]),
+        (GIVEN_ROLES, []),
+    ],
+)
+def test_ansible_removes_only_what_no_role_of_the_host_has_applied(cluster, roles, modules):
+    assert components.removing_lost_roles(replace(cluster.hosts[0], roles=frozenset(roles))) == modules
+
+
+@for_all(COMPONENTS)
+class TestAnsibleRole:
+    @staticmethod
+    def steps(component):
+        return yaml.safe_load((ROOT / "roles" / component.group / "tasks" / "main.yml").read_text())
+
+    def modules(self, component):
+        lists = (
+            step["vars"]["common_chapters"] if "vars" in step else step["mesosctl_chapters"]["chapters"]
+            for step in self.steps(component)
+        )
+        return [name for names in lists for name in names]
+
+    def test_it_is_complete(self, component):
+        folder = ROOT / "roles" / component.group
+        assert {path.name for path in folder.iterdir()} >= {"README.md", "defaults", "meta", "molecule", "tasks"}
+
+    @pytest.mark.parametrize("page", ["docs/ansible.md", "roles/README.md"])
+    def test_its_group_is_documented(self, component, page):
+        assert f"`{component.group}`" in (ROOT / page).read_text()
+
+    def test_it_applies_modules_in_the_order_of_bootstrap_and_ends_with_its_stage(self, component):
+        modules, of_stage = self.modules(component), list(tasks.stage(component.stage).components)
+        assert modules == [name for name in tasks.COMPONENT_NAMES if name in modules]
+        assert modules[-len(of_stage) :] == of_stage
+
+    def test_it_installs_what_the_service_needs(self, component, cluster):
+        modules = self.modules(component)
+        assert {"tools", "identity", *component.removed_by} <= set(modules)
+        assert ("mesos_package" in modules) is bool(component.program)
+        files = [resource for resource in resources(modules, cluster, cluster.hosts[0]) if isinstance(resource, File)]
+        assert unit_path(component) in [file.path for file in files]
+
+    def test_it_restarts_in_the_same_turns_as_bootstrap(self, component):
+        stage, variables = tasks.stage(component.stage), self.steps(component)[-1].get("vars", {})
+        one_at_a_time = stage.quorum_role or stage.rolling_role
+        assert variables.get("common_stage") == (stage.name if one_at_a_time or stage.canary else None)
+        assert variables.get("common_group") == (component.group if one_at_a_time else None)
+
+    def test_it_is_removed_by_a_last_play_or_applied_to_every_host(self, component):
+        plays = yaml.safe_load((ROOT / "roles" / "site.yml").read_text())
+        [play] = [play for play in plays if component.group in [role["role"] for role in play.get("roles", [])]]
+        assert component.removed_by or play["hosts"] == "all"
