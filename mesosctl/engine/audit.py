@@ -14,18 +14,16 @@ import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from mesosctl.engine import lock
 from mesosctl.engine.command import run_command
+from mesosctl.engine.run import Run
 from mesosctl.mask import HIDDEN
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import STATE_DIR
-
-if TYPE_CHECKING:
-    from mesosctl.engine.run import Run
 
 UNKNOWN = "unknown"
 """The result of a run from another control machine: hosts only record its changes."""

@@ -7,20 +7,18 @@ from __future__ import annotations
 
 import hashlib
 import re
-import secrets
 import shlex
 from collections.abc import Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
-from mesosctl.engine.failure_causes import lost
 from mesosctl.engine.host_program import Execute
-from mesosctl.engine.scripts import TELL, script
+from mesosctl.engine.scripts import answer_to, script
 from mesosctl.facts import Facts, network
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.program import assemble, entry_words, without_comments
+from mesosctl.resources.program import entry_words, without_comments
 from mesosctl.resources.types import Directory
 from mesosctl.tasks import claims as places
 from mesosctl.tasks.claims import Claims
@@ -48,16 +46,8 @@ def _with_networks(cluster: Cluster, host: Host, facts: Facts, execute: Execute)
     if facts.docker_engine.running or not variables["bridged"]:
         return facts
     program = without_comments(script("facts/network.sh", variables | {"new_bridge": "1", "deep": "1"}))
-    return replace(facts, network=network.read(_ask(host.name, ['note() { tell "$@"; }\n', program], execute)))
-
-
-def _ask(host: str, steps: list[str], execute: Execute) -> PrintedValues:
-    nonce = secrets.token_hex(8)
-    answer = PrintedValues(nonce)
-    execute(assemble([TELL, *steps], nonce=nonce, write=False), answer.line)
-    if not answer.complete:
-        raise lost(host)
-    return answer
+    answer = answer_to(['note() { tell "$@"; }\n', program], host.name, execute, PrintedValues)
+    return replace(facts, network=network.read(answer))
 
 
 def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
@@ -67,7 +57,7 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
         return facts
     managed = " ".join(directory.path for directory in claims.directories)
     functions = without_comments(script("facts/claim_conflicts.sh", {"managed": managed}))
-    answer = _ask(host, [functions, "open_state\n", *calls], execute)
+    answer = answer_to([functions, "open_state\n", *calls], host, execute, PrintedValues)
     own_paths = facts.ownership.paths.union(answer.all("marked"))
     installed = {service for service in claims.units if own_paths.intersection(places.unit_paths(service))}
     holders = _holders(answer)

@@ -2,22 +2,14 @@
 
 from __future__ import annotations
 
-import secrets
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, TypeVar
+from functools import partial
 
 from mesosctl.engine.claim_conflicts import with_occupants
-from mesosctl.engine.failure_causes import lost
-from mesosctl.engine.scripts import TELL
+from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import Kind, answer_to
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Host
-from mesosctl.resources.program import assemble
-
-if TYPE_CHECKING:
-    from mesosctl.engine.run import Run
-
-
-Kind = TypeVar("Kind", bound=PrintedValues)
 
 
 def ask(
@@ -36,12 +28,7 @@ def ask(
 
 def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *, timeout: float) -> Kind:
     """The answer of one host; `answer_of` makes an empty one for a nonce. Raises TransportError."""
-    nonce = secrets.token_hex(8)
-    answer = answer_of(nonce)
-    run.connection(host).run(assemble([TELL, body], nonce=nonce, write=False), answer.line, timeout=timeout)
-    if not answer.complete:
-        raise lost(host.name)
-    return answer
+    return answer_to([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)
 
 
 def gather_occupants(run: Run) -> None:

@@ -15,12 +15,13 @@ from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from types import TracebackType
 
-from mesosctl.engine import probe, upload
+from mesosctl.engine import upload
 from mesosctl.engine.failure_causes import failure_of
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.lock import ClusterLock, release_program
 from mesosctl.engine.lock_holder import Holder, LockedError, locked_out
+from mesosctl.engine.scripts import answer_to
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
@@ -330,9 +331,8 @@ class Run:
 
         def work(host: Host) -> None:
             try:
-                answer = probe.ask_one(
-                    self, host, release_program(lock.on_host.run), PrintedValues, timeout=UNLOCK_TIMEOUT
-                )
+                execute = partial(self.connection(host).run, timeout=UNLOCK_TIMEOUT)
+                answer = answer_to([release_program(lock.on_host.run)], host.name, execute, PrintedValues)
             except TransportError:
                 unreleased.add(host.name)
             else:

@@ -19,6 +19,7 @@ from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.tasks.sections.ingress import Ingress
 
 LONGEST_TASK_USER = 20
 """Leaves room for a group's digest in the 32 characters of an account's name."""
@@ -107,6 +108,8 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
     ),
 }
 FIRST, LATEST = min(EDITIONS), max(EDITIONS)
+_OWN_SECTIONS = {"ingress": Ingress}
+"""The sections with defaults whose values are in `Cluster.own`."""
 
 
 def with_defaults(cluster: Cluster, reader: SettingsReader) -> Cluster:
@@ -142,12 +145,10 @@ def without_unsupported_ingress(cluster: Cluster) -> Cluster:
 
 
 def _with_setting(cluster: Cluster, path: KeyPath, value: Any) -> Cluster:
-    from mesosctl.inventory.spec import OWN  # the spec reads the numbers of the editions from here
-
-    if path[0] not in OWN:
+    section = _OWN_SECTIONS.get(path[0])
+    if section is None:
         changed: Cluster = _replaced(cluster, path, value)
         return changed
-    section: Any = OWN[Role(path[0])].model
     return replace(cluster, own={**cluster.own, section: _replaced(cluster.settings(section), path[1:], value)})
 
 

@@ -8,30 +8,36 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+from typing import Any, Concatenate, ParamSpec, Protocol, TypeVar
 
-if TYPE_CHECKING:
-    from mesosctl.model import Cluster
 
+class HasCache(Protocol):
+    """What this needs of `Cluster`, whose own methods use the decorator."""
+
+    @property
+    def derived(self) -> dict[Any, Any]: ...
+
+
+Owner = TypeVar("Owner", bound=HasCache)
 Result = TypeVar("Result")
 Arguments = ParamSpec("Arguments")
 
 
 def once_per_cluster(
-    function: Callable[Concatenate[Cluster, Arguments], Result],
-) -> Callable[Concatenate[Cluster, Arguments], Result]:
+    function: Callable[Concatenate[Owner, Arguments], Result],
+) -> Callable[Concatenate[Owner, Arguments], Result]:
     """Keeps what a function returns for a cluster (and further hashable arguments) as long as the cluster lives.
 
     Nobody may change what it returns.
     """
 
     @functools.wraps(function)
-    def remembered(cluster: Cluster, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
+    def remembered(cluster: Owner, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
         key = (function, args, *kwargs.items())
-        found: dict[Any, Any] = cluster.derived
-        if key not in found:
-            found[key] = function(cluster, *args, **kwargs)
-        result: Result = found[key]
+        cache: dict[Any, Any] = cluster.derived
+        if key not in cache:
+            cache[key] = function(cluster, *args, **kwargs)
+        result: Result = cache[key]
         return result
 
     return remembered

@@ -1,0 +1,71 @@
+"""No part of a package of the toolkit imports one that leads back to it, not even in a function or for types."""
+
+import ast
+import functools
+import graphlib
+import re
+from pathlib import Path
+
+import pytest
+
+import mesosctl
+
+HOME = Path(mesosctl.__file__).parent
+NOT_CHECKED = {"runtime"}
+PACKAGES = sorted(
+    {path.parent.relative_to(HOME) for path in HOME.glob("*/**/*.py")}
+    - {path.parent.relative_to(HOME) for name in NOT_CHECKED for path in (HOME / name).rglob("*.py")}
+)
+IMPORT = re.compile(r"^ *(from mesosctl[\w.]* import (?:\([^)]*\)|.*)|import mesosctl.*)", re.MULTILINE)
+"""Parsing only these statements is ten times as fast as parsing the files."""
+
+
+def imported_names(source):
+    """The full name of everything that a source imports from mesosctl."""
+    for statement in ast.parse("\n".join(IMPORT.findall(source))).body:
+        prefix = f"{statement.module}." if isinstance(statement, ast.ImportFrom) else ""
+        yield from (prefix + alias.name for alias in statement.names)
+
+
+@functools.cache
+def imports_of(path):
+    return list(imported_names(path.read_text()))
+
+
+def cycle_in(folder, package):
+    """A cycle among the modules and subpackages of a package, or []. A subpackage imports what its modules do."""
+    paths = {path: path.relative_to(folder).with_suffix("").parts[0] for path in folder.rglob("*.py")}
+    graph = {part: set() for part in paths.values()}
+    for path, part in paths.items():
+        for name in imports_of(path):
+            if name.startswith(f"{package}."):
+                target = name.removeprefix(f"{package}.").partition(".")[0]
+                graph[part] |= {target if target in graph else "__init__"} - {part}
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as error:
+        return error.args[1][::-1]
+    return []
+
+
+@pytest.mark.parametrize("package", PACKAGES, ids=str)
+def test_a_package_has_no_import_cycle(package):
+    cycle = cycle_in(HOME / package, ".".join(("mesosctl", *package.parts)))
+    assert not cycle, " imports ".join(cycle)
+
+
+@pytest.mark.parametrize(
+    "back",
+    [
+        "import mesosctl.shop.till",
+        "from mesosctl.shop import (\n    till,\n)",
+        "if TYPE_CHECKING:\n    from mesosctl.shop.till import Till",
+        "def pay():\n    from mesosctl.shop.till import Till  # only here",
+    ],
+)
+def test_a_cycle_through_a_subpackage_is_found(tmp_path, back):
+    (tmp_path / "stock").mkdir()
+    (tmp_path / "till.py").write_text("from mesosctl.shop.stock import prices")
+    (tmp_path / "stock" / "prices.py").write_text("")
+    (tmp_path / "stock" / "orders.py").write_text(back)
+    assert set(cycle_in(tmp_path, "mesosctl.shop")) == {"till", "stock"}
