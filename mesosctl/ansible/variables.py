@@ -23,11 +23,11 @@ from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.settings import nodes
-from mesosctl.settings.problem import Problem, printable
+from mesosctl.settings.problem import Problem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.text import plural
+from mesosctl.text import plural, printable_line
 
 SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"
@@ -191,11 +191,11 @@ def _path(problem: Problem, places: Places) -> KeyPath:
 def _described(problem: Problem, places: Places) -> str:
     """A problem with its variable in front."""
     path = _path(problem, places)
-    lines = [f"{_variable(path)}: {printable(problem.message)}"]
+    lines = [f"{_variable(path)}: {printable_line(problem.message)}"]
     if problem.expected:
-        lines.append(f"  expected: {printable(problem.expected)}")
+        lines.append(f"  expected: {printable_line(problem.expected)}")
     if problem.suggestion:
-        lines.append(f"  did you mean {printable(problem.suggestion)}?")
+        lines.append(f"  did you mean {printable_line(problem.suggestion)}?")
     if path[:1] == ("hosts",) and len(path) == 2:
         lines.append(f"  set it to the host's name in the cluster: {HOST}: {{name: …}}")
     return "\n".join(lines)

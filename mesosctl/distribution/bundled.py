@@ -28,6 +28,7 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
 from mesosctl import __version__
+from mesosctl.atomic_files import write_atomically
 from mesosctl.distribution import dependencies
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
@@ -108,8 +109,8 @@ def bundle(platform: Platform, folder: Path, authorities: Sequence[str] = ()) ->
             data = pack(entries(platform, dependencies.files(packages)))
             digest = hashlib.sha256(data).hexdigest()
             path = folder / f"{digest}.tar.gz"
-            _write(path, data)
-            _write(mark, digest.encode())
+            write_atomically(path, data)
+            write_atomically(mark, digest.encode())
             _forget_old(folder)
         except OSError as error:
             raise MesosctlError(f"the runtime cannot be packed: {error}", where=str(folder)) from None
@@ -126,8 +127,8 @@ def adopt(platform: Platform, folder: Path, archive: BinaryIO, digest: str) -> N
     mark = folder / f"{_fingerprint(platform)}.sha256"
     if not mark.exists() and not dependencies.installed_fits(platform):
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        _write(folder / f"{digest}.tar.gz", archive.read())
-        _write(mark, digest.encode())
+        write_atomically(folder / f"{digest}.tar.gz", archive.read())
+        write_atomically(mark, digest.encode())
 
 
 def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[str, ArchiveEntry]:
@@ -202,15 +203,6 @@ def _fingerprint(platform: Platform) -> str:
 @functools.cache  # a bootstrap asks for its plan and again for its run
 def _installed_versions(platform: Platform) -> tuple[str, ...]:
     return tuple(f"{name} {distribution.version}" for name, distribution in dependencies.needed(platform).found.items())
-
-
-def _write(path: Path, data: bytes) -> None:
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")
-    with temporary.open("wb") as file:
-        file.write(data)
-        file.flush()
-        os.fsync(file.fileno())
-    temporary.replace(path)
 
 
 def _forget_old(folder: Path) -> None:

@@ -17,6 +17,7 @@ from dataclasses import fields
 from pathlib import Path
 from typing import NamedTuple
 
+from mesosctl.atomic_files import replacing
 from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
@@ -114,19 +115,18 @@ def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:
 
 def _fetch(cluster: Cluster, wanted: DeclaredTarball, path: Path) -> None:
     path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-    partial, address, reasons = path.with_suffix(".partial"), wanted.tarball.location, []
+    address, reasons = wanted.tarball.location, []
     tls = trust.context(cluster.proxy.authorities)
     for route, proxies in _routes(cluster, wanted):
         opener = urllib.request.build_opener(
             urllib.request.ProxyHandler(proxies), urllib.request.HTTPSHandler(context=tls)
         )
         try:
-            with opener.open(address, timeout=TIMEOUT) as answer, partial.open("wb") as file:
+            with opener.open(address, timeout=TIMEOUT) as answer, replacing(path, sync=False) as file:
                 shutil.copyfileobj(answer, file)
         except (OSError, ValueError, http.client.HTTPException) as error:
             reasons.append(f"{error.reason if isinstance(error, urllib.error.URLError) else error}{route}")
         else:
-            partial.replace(path)
             return
     fix = f"download it by hand and set its path in {wanted.location}"
     if not wanted.checksum:

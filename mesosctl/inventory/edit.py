@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import os
 import re
-import shutil
+import stat
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
@@ -161,22 +162,17 @@ def write(path: Path, data: bytes) -> None:
     Raises MesosctlError.
     """
     target = path.resolve()
-    temporary = target.with_name(f".{target.name}.{os.getpid()}")
     try:
         if encoding := utf16(target.read_bytes()):
             data = f"\ufeff{decoded(data)}".encode(encoding)
-        with temporary.open("xb") as file:
+        before = target.stat()
+        with replacing(target, mode=0o600) as file:
             file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
-        shutil.copymode(target, temporary)
-        with suppress(PermissionError):
-            os.chown(temporary, target.stat().st_uid, target.stat().st_gid)
-        temporary.replace(target)
+            os.fchmod(file.fileno(), stat.S_IMODE(before.st_mode))
+            with suppress(PermissionError):
+                os.fchown(file.fileno(), before.st_uid, before.st_gid)
     except OSError as error:
         raise MesosctlError(f"cannot be written: {error.strerror}", where=str(path)) from None
-    finally:
-        temporary.unlink(missing_ok=True)
 
 
 def read(path: Path) -> bytes:

@@ -21,6 +21,7 @@ from mesosctl.model.origins import Origins
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
+from mesosctl.text import bracketed
 
 Settings = TypeVar("Settings")
 
@@ -184,7 +185,7 @@ class ProxyUrl:
     port: int
 
     def __str__(self) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
+        host = bracketed(self.host)
         return f"{self.scheme}://{host}:{self.port}/"
 
 

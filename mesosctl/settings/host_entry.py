@@ -8,6 +8,7 @@ from typing import Any, NamedTuple
 
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import ScalarKind, Text, Wrong
+from mesosctl.text import bracketed
 
 SYNTAX = "[NAME=][USER@]ADDRESS[:PORT]"
 _ENTRY = (
@@ -68,7 +69,7 @@ def text(entry: HostEntry) -> str:
     name = f"{entry.name}=" if entry.name else ""
     user = f"{entry.user}@" if entry.user else ""
     ports = "".join(f":{port}" for port in (entry.port, *entry.peer_ports) if port)
-    address = f"[{entry.address}]" if ports and ":" in entry.address else entry.address
+    address = bracketed(entry.address) if ports else entry.address
     return f"{name}{entry.scheme}{user}{address}{ports}{entry.zk_path}"
 
 

@@ -9,6 +9,7 @@ from pathlib import Path
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
+from mesosctl.text import printable_line
 
 WIDTH = 160
 """Characters of a source line that are shown; longer lines are cut around the caret."""
@@ -42,13 +43,13 @@ class Problem:
         """Several lines: place and message, the source line with a caret below it, what was expected, and a
         suggestion."""
         place = f"{self.file}:{self.line}:{self.column}" if self.line else str(self.file)
-        lines = [f"{place}: {self.severity}: {printable(self.message)}"]
+        lines = [f"{place}: {self.severity}: {printable_line(self.message)}"]
         if self.source.strip():
             lines += ["  " + line for line in _pointed(self.source, self.caret)]
         if self.expected:
-            lines.append(f"  expected: {printable(self.expected)}")
+            lines.append(f"  expected: {printable_line(self.expected)}")
         if self.suggestion:
-            lines.append(f"  did you mean {printable(self.suggestion)}?")
+            lines.append(f"  did you mean {printable_line(self.suggestion)}?")
         return "\n".join(lines)
 
     def as_dict(self) -> dict[str, object]:
@@ -75,11 +76,6 @@ class InvalidInventory(InventoryError):
         super().__init__(f"{count} error{'s' if count != 1 else ''}\n{details}", where=str(file))
 
 
-def printable(text: str) -> str:
-    """The text on one line, without control characters other than tabs, which could change the terminal."""
-    return "".join(c if c == "\t" or c.isprintable() else "\N{REPLACEMENT CHARACTER}" for c in text)
-
-
 def nearest(word: str, choices: Iterable[str]) -> str:
     """The choice that was probably meant, or ""."""
     import difflib
@@ -97,7 +93,7 @@ def _pointed(source: str, caret: int) -> tuple[str, str]:
     if len(source) > WIDTH:
         start = max(0, min(caret - WIDTH // 2, len(source) - WIDTH))
         source, caret = source[start : start + WIDTH], caret - start
-    shown = printable(source)
+    shown = printable_line(source)
     return shown, "".join(_blank(c) for c in shown[:caret]) + "^"
 
 

@@ -10,6 +10,7 @@ from mesosctl.facts import Facts
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Credentials, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.text import bracketed
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
 """Package and unit of each family's usual time service."""
@@ -46,11 +47,6 @@ def is_address(text: str) -> bool:
     except ValueError:
         return False
     return True
-
-
-def bracketed(address: str) -> str:
-    """An address in the form that can precede `:port`."""
-    return f"[{address}]" if ":" in address else address
 
 
 def endpoint(address: str, port: int | str) -> str:

@@ -12,7 +12,8 @@ from collections.abc import Iterable
 
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.tasks.common import bracketed, is_address
+from mesosctl.tasks.common import is_address
+from mesosctl.text import bracketed
 
 _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""

@@ -25,6 +25,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
 
 FORMATS = {"apt": 1, "dnf": 2}
@@ -233,10 +234,9 @@ def _readable(path: Path) -> Iterator[None]:
 
 def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> OfflineBundle:
     """Write a bundle of some files, by their path in it: whole or not at all. Raises MesosctlError."""
-    temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
         with (
-            temporary.open("wb") as target,
+            replacing(path, sync=False) as target,
             tarfile.open(fileobj=target, mode="w", format=tarfile.PAX_FORMAT) as archive,
         ):
             summed = {name: _file(source) for name, source in sorted(files.items())}
@@ -245,13 +245,10 @@ def write(path: Path, manifest: BundleManifest, files: Mapping[str, Path]) -> Of
             for name, file in summed.items():
                 with files[name].open("rb") as content:
                     archive.addfile(_member(name, file.size), content)
-        temporary.replace(path)
     except OSError as error:
         raise MesosctlError(
             f"cannot be written: {error.strerror}", where=str(path), fix="choose another location with enough space"
         ) from None
-    finally:
-        temporary.unlink(missing_ok=True)
     return read(path)
 
 

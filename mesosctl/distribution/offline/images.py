@@ -7,7 +7,9 @@ import re
 import shutil
 import subprocess
 from pathlib import Path
+from typing import BinaryIO
 
+from mesosctl.atomic_files import replacing
 from mesosctl.distribution.offline.contents import BundledImage
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 
@@ -37,15 +39,19 @@ def fetch(name: str, architecture: str, folder: Path) -> tuple[BundledImage, Pat
     selection, layers = _variant(name, architecture)
     file = re.sub(r"[^A-Za-z0-9._-]", "_", name) + ".tar.gz"
     path = folder / file
-    partial = path.with_suffix(".partial")
+    with replacing(path, sync=False) as target:
+        _save(name, selection, target)
+    return BundledImage(name, f"images/{file}", layers), path
+
+
+def _save(name: str, selection: tuple[str, ...], target: BinaryIO) -> None:
+    """Write an image, compressed so that the same one always gives the same bytes. Raises MesosctlError."""
     with subprocess.Popen(["docker", "save", *selection], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
         assert process.stdout
-        with partial.open("wb") as raw, gzip.GzipFile("", "wb", 3, raw, 0) as packed:
+        with gzip.GzipFile(filename="", mode="wb", compresslevel=3, fileobj=target, mtime=0) as packed:
             shutil.copyfileobj(process.stdout, packed, 1 << 20)
     if process.returncode:
         raise MesosctlError("cannot be saved", where=name, fix=f"see why: docker save {' '.join(selection)} >/dev/null")
-    partial.replace(path)
-    return BundledImage(name, f"images/{file}", layers), path
 
 
 def _variant(name: str, architecture: str) -> tuple[tuple[str, ...], str]:

@@ -12,6 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.model import Cluster, Disk, DiskType, Role
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import quoted_if_unprintable
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
@@ -31,7 +32,7 @@ def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Refusal]:
             "mount it, and add it to /etc/fstab; for a plain directory, set `type: path` and a `size`",
         )
     elif present.foreign:
-        names = some([name if name.isprintable() else repr(name) for name in sorted(present.foreign)], "or more")
+        names = some([quoted_if_unprintable(name) for name in sorted(present.foreign)], "or more")
         yield Refusal(
             "disk-foreign",
             host,

@@ -9,6 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.tasks.ports import port_advice
 from mesosctl.tasks.refusal import SHOWN, Refusal, some
+from mesosctl.text import quoted_if_unprintable
 
 FOREIGN_IDS = {
     "zookeeper": "zookeeper-foreign",
@@ -94,5 +95,5 @@ def _id(service: str) -> str:
 
 
 def _names(names: Sequence[str]) -> str:
-    printable = [name if name.isprintable() else repr(name) for name in names[:SHOWN]]
+    printable = [quoted_if_unprintable(name) for name in names[:SHOWN]]
     return ", ".join(printable) + (" …" if len(names) > SHOWN else "")

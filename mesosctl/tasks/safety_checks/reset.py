@@ -6,8 +6,8 @@ from collections.abc import Collection, Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.common import bracketed
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import bracketed
 
 
 def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Refusal]:

@@ -8,8 +8,9 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
-from mesosctl.tasks.common import bracketed, has_made_login, zookeeper_logins
+from mesosctl.tasks.common import has_made_login, zookeeper_logins
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import bracketed
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:

@@ -14,7 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import DataDirectory, Peer
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.common import bracketed
+from mesosctl.text import bracketed
 
 
 @frozen()
