@@ -71,17 +71,18 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             },
             required_one_of=[["chapters", "lost_roles", "read_host_key"]],
         )
-        host = arguments["host"] or (task_vars or {})["inventory_hostname"]
+        task_vars = task_vars or {}
+        host = arguments["host"] or task_vars["inventory_hostname"]
         try:
             warnings: list[str] = []
-            name = variables.host_name(host, (task_vars or {})["hostvars"][host])
-            read = partial(self._cluster, arguments["inventory"], host, task_vars or {}, warnings)
+            name = variables.host_name(host, task_vars["hostvars"][host])
+            read = partial(self._cluster, arguments["inventory"], host, task_vars, warnings)
             if arguments["read_host_key"]:
                 is_known = any(each.name == name and each.host_keys for each in read().hosts)
                 return {**result, "changed": False, "host_key": "" if is_known else host_keys.own_key(self._execute)}
             if arguments["host_keys"]:
-                read = partial(self._with_host_keys, read, arguments["host_keys"], task_vars or {})
-            accepted = self._templar.template((task_vars or {}).get("mesosctl_accept", []))
+                read = partial(self._with_host_keys, read, arguments["host_keys"], task_vars)
+            accepted = self._templar.template(task_vars.get("mesosctl_accept", []))
             accepted = accepted.split(",") if isinstance(accepted, str) else accepted
             components = HostComponents(read, name, self._execute, self._copy, run_id=RUN_ID, accepted=accepted)
             done = self._apply(components, arguments)

@@ -14,6 +14,8 @@ from mesosctl.errors import UsageError
 from mesosctl.frozen import frozen
 from mesosctl.model import GIVEN_ROLES, Cluster, Host, Role
 
+_ROLES = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
+
 
 @frozen()
 class Limit:
@@ -26,7 +28,6 @@ class Limit:
 def parse(words: Iterable[str], cluster: Cluster, stages: Sequence[str] = ()) -> Limit:
     """The limit that `words` (each a comma-separated list) describe. Raises UsageError for an unknown name."""
     names = [name.strip() for word in words for name in word.split(",") if name.strip()]
-    roles = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
     wanted_hosts: set[str] = set()
     wanted_roles: set[Role] = set()
     wanted_stages: set[str] = set()
@@ -34,18 +35,26 @@ def parse(words: Iterable[str], cluster: Cluster, stages: Sequence[str] = ()) ->
         matching = {host.name for host in cluster.hosts if fnmatchcase(host.name, name)}
         if matching:
             wanted_hosts |= matching
-        elif name in roles:
-            wanted_roles.add(roles[name])
+        elif name in _ROLES:
+            wanted_roles.add(_ROLES[name])
         elif name in stages:
             wanted_stages.add(name)
         else:
-            known = [*(host.name for host in cluster.hosts), *roles, *stages]
-            near = difflib.get_close_matches(name, known, 1)
-            hint = f"did you mean {near[0]}? " if near else ""
-            kinds = "host, role or stage" if stages else "host or role"
-            raise UsageError(f"--limit: {name} is not a known {kinds}", fix=f"{hint}Known: {', '.join(known)}")
-    hosts = [host for host in cluster.hosts if not wanted_hosts or host.name in wanted_hosts]
-    hosts = [host for host in hosts if not wanted_roles or host.roles & wanted_roles]
+            raise _unknown(name, cluster, stages)
+
+    hosts = list(cluster.hosts)
+    if wanted_hosts:
+        hosts = [host for host in hosts if host.name in wanted_hosts]
+    if wanted_roles:
+        hosts = [host for host in hosts if host.roles & wanted_roles]
     if not hosts:
         raise UsageError(f"--limit {','.join(names)}: no host is left")
     return Limit(hosts=tuple(hosts), stages=frozenset(wanted_stages) or None)
+
+
+def _unknown(name: str, cluster: Cluster, stages: Sequence[str]) -> UsageError:
+    known = [*(host.name for host in cluster.hosts), *_ROLES, *stages]
+    near = difflib.get_close_matches(name, known, 1)
+    hint = f"did you mean {near[0]}? " if near else ""
+    kinds = "host, role or stage" if stages else "host or role"
+    return UsageError(f"--limit: {name} is not a known {kinds}", fix=f"{hint}Known: {', '.join(known)}")

@@ -69,7 +69,12 @@ class FirewallFacts:
     @property
     def active(self) -> str:
         """`firewalld`, `ufw`, both, or ""."""
-        return " and ".join(["firewalld"] * bool(self.zones or self.firewalld_error) + ["ufw"] * self.ufw)
+        names = []
+        if self.zones or self.firewalld_error:
+            names.append("firewalld")
+        if self.ufw:
+            names.append("ufw")
+        return " and ".join(names)
 
 
 def read(answer: PrintedValues) -> FirewallFacts:

@@ -172,25 +172,32 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
 
 
 def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
+    """Of the certificates that this machine would install."""
     if cluster.secure:
-        stored = vault.read(ClusterState(cluster.state_dir))
-        ends = {name: datetime.fromtimestamp(its.until, UTC) for name, its in stored.hosts.items()} if stored else {}
-        fix = renewal(cluster, {name for name, end in ends.items() if end <= now})
-        for name, end in ends.items():
-            if cause := _ending(end, name, fix, now):
-                yield cause
-        if cluster.moving:
-            evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
-            yield Cause("moving", "not completely secured", (), evidence, "mesosctl secure")
-        if stored and stored.rotating:
-            evidence = "passwords that are being replaced are still accepted"
-            command = "mesosctl recover secrets" if stored.is_recovering else "mesosctl secure --rotate"
-            yield Cause("rotation", "unfinished rotation", (), evidence, command)
-        return
-    tls = cluster.mesos.tls
-    for host in cluster.hosts if tls else ():
-        if tls and host.certificate:
-            yield from _certificate(host.certificate, host.name, f"replace {tls.certificate}, then {BOOTSTRAP}", now)
+        yield from _of_vault(cluster, now)
+    elif tls := cluster.mesos.tls:
+        fix = f"replace {tls.certificate}, then {BOOTSTRAP}"
+        for host in cluster.hosts:
+            if host.certificate:
+                yield from _certificate(host.certificate, host.name, fix, now)
+
+
+def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Cause]:
+    """Certificates of a secured cluster that end, and changes of its security that were not finished."""
+    stored = vault.read(ClusterState(cluster.state_dir))
+    certified = stored.hosts if stored else {}
+    ends = {name: datetime.fromtimestamp(certificate.until, UTC) for name, certificate in certified.items()}
+    fix = renewal(cluster, {name for name, end in ends.items() if end <= now})
+    for name, end in ends.items():
+        if cause := _ending(end, name, fix, now):
+            yield cause
+    if cluster.moving:
+        evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
+        yield Cause("moving", "not completely secured", (), evidence, "mesosctl secure")
+    if stored and stored.rotating:
+        evidence = "passwords that are being replaced are still accepted"
+        command = "mesosctl recover secrets" if stored.is_recovering else "mesosctl secure --rotate"
+        yield Cause("rotation", "unfinished rotation", (), evidence, command)
 
 
 def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:
@@ -325,8 +332,10 @@ def _orphans(status: ClusterStatus) -> Iterator[Cause]:
         state = host.standings.get(Role.MASTER)
         if not isinstance(state, MasterState):
             continue
-        own = bool(marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()))
-        if state.disconnected > own:
+        ownerless = state.disconnected
+        if marathons and not marathons.healthy and "marathon" not in (state.subscribed or ()):
+            ownerless -= 1
+        if ownerless > 0:
             evidence = f"{plural(state.disconnected, 'framework')} disconnected; {address}/frameworks has the ids"
             fix = (
                 "start the framework again. Or end its tasks: for a Marathon that lost its state with `mesosctl "

@@ -12,8 +12,15 @@ _DUPLICATES_A_WEEK = 5
 
 
 def check(cluster: Cluster, reader: SettingsReader) -> None:
-    hosts, settings = cluster.with_role(Role.INGRESS), cluster.settings(Ingress)
-    roles = ("hosts", hosts[0].name, "roles")
+    settings = cluster.settings(Ingress)
+    _prerequisites(cluster, settings, reader)
+    _acme(settings, len(cluster.with_role(Role.INGRESS)), reader)
+    _certificates(settings, reader)
+    _trusted_proxies(settings, reader)
+
+
+def _prerequisites(cluster: Cluster, settings: Ingress, reader: SettingsReader) -> None:
+    roles = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.complain(roles, "an ingress without Marathon: no host has the role marathon")
     if cluster.distribution != "bundled":
@@ -25,19 +32,28 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     if not cluster.secure and "http_credentials" in cluster.marathon.flags:
         message = "the ingress will get Marathon's only password, because the cluster is not secured"
         reader.complain(roles, message, severity=Severity.WARNING, expected="secure: true")
+
+
+def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
     if settings.acme and not settings.acme.accept_terms:
         message = "an ACME server issues certificates only if you agree to its terms of service"
         reader.complain(("ingress", "acme", "accept_terms"), message, expected="true, or no ingress.acme")
-    if settings.acme and settings.acme.directory == LETS_ENCRYPT and len(hosts) > _DUPLICATES_A_WEEK:
+    if settings.acme and settings.acme.directory == LETS_ENCRYPT and host_count > _DUPLICATES_A_WEEK:
         message = (
-            f"each of the {len(hosts)} ingress hosts orders its own certificates, but Let's Encrypt issues only "
+            f"each of the {host_count} ingress hosts orders its own certificates, but Let's Encrypt issues only "
             f"{_DUPLICATES_A_WEEK} a week for a name, so some hosts will wait for days"
         )
         reader.complain(("ingress", "acme"), message, severity=Severity.WARNING)
+
+
+def _certificates(settings: Ingress, reader: SettingsReader) -> None:
     for index, secret in enumerate(settings.certificates):
         if reader.require_secrets and secret.value is not None and (flaw := chain_flaw(secret.value)):
             path = ("ingress", "certificates", str(index))
             reader.complain(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
+
+
+def _trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:
     for index, network in enumerate(settings.trusted_proxies):
         if network.endswith("/0"):
             message = f"{network} trusts every client to state its own address, which defeats all lists of networks"

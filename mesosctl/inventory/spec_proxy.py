@@ -93,21 +93,26 @@ def _proxy(values: dict[str, Any], path: KeyPath, reader: SettingsReader) -> mod
     for name, address in addresses.items():
         if address.username is None:
             continue
-        inline = {"username": address.username, "password": address.password}
-        for key, value in inline.items():
-            known = values.get(key)
-            known = known.value if isinstance(known, model.Secret) else known
-            if value is not None and known is not None and known != value:
-                reader.complain((*path, name), f"a second, different proxy {key}", expected="one for all proxies")
-            elif value is not None and key == "password" and known is None:
-                values[key] = literal(value, address.mark, (*path, name), reader, _SEPARATE_LOGIN)
-            elif value is not None and known is None:
-                values[key] = value
+        place = (*path, name)
+        if _is_new(values, "username", address.username, place, reader):
+            values["username"] = address.username
+        if address.password is not None and _is_new(values, "password", address.password, place, reader):
+            values["password"] = literal(address.password, address.mark, place, reader, _SEPARATE_LOGIN)
     if "password" in values and "username" not in values:
         reader.complain((*path, "password"), "a proxy password without a username", involved=((*path, "username"),))
     if "ca" in values:
         values["ca"] = form.authorities(values["ca"])
     return model.Proxy(**values)
+
+
+def _is_new(values: dict[str, Any], key: str, value: str, place: KeyPath, reader: SettingsReader) -> bool:
+    """Whether a part of the login in an address is not known yet. Complains if it differs from the known one."""
+    known = values.get(key)
+    if isinstance(known, model.Secret):
+        known = known.value
+    if known is not None and known != value:
+        reader.complain(place, f"a second, different proxy {key}", expected="one for all proxies")
+    return known is None
 
 
 def _address(scheme: str, *, common: bool) -> Key:

@@ -118,9 +118,6 @@ class ResultReader:
         changing = status in (Status.PENDING, Status.CHANGED)
         diff = self._mask(self._diff(index, resource, actions)) if changing and self._diffs else ""
         cause = self.cause if status is Status.FAILED else ""
-        subject = (
-            resource.name if isinstance(resource, Service) else resource.target if isinstance(resource, Link) else ""
-        )
         result = Result(
             resource=resource.id,
             status=status,
@@ -128,7 +125,7 @@ class ResultReader:
             diff=diff,
             cause=cause,
             actions=actions,
-            subject=subject,
+            subject=_subject(resource),
         )
         self.results[index] = result
         if status is Status.FAILED:
@@ -158,3 +155,9 @@ class ResultReader:
             return SECRET
         lines = difflib.unified_diff(shown[0].splitlines(), shown[1].splitlines(), path, path, lineterm="")
         return "\n".join(lines)
+
+
+def _subject(resource: Resource) -> str:
+    if isinstance(resource, Service):
+        return resource.name
+    return resource.target if isinstance(resource, Link) else ""

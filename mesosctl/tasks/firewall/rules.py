@@ -71,19 +71,31 @@ def needed(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:
         callers = [text for other in _callers(cluster, host, port) for text in addresses(cluster, other, firewall)]
         public = is_public(cluster, host, port)
         if firewall.ufw:
-            sources = [ANY_IPV4, *[ANY_IPV6] * firewall.ufw_ipv6] if public else callers
-            rules += [FirewallRule(UFW, "-", port.span, source) for source in sources]
-        openings = [(zone, source) for zone in own_zones for source in (ANY_IPV4, ANY_IPV6) if public]
-        for source in callers:
-            zones = _zones_of(source, firewall.zones, own_zones)
-            openings += [(zone, source) for zone in zones if not (public and zone in own_zones)]
-        rules += [
-            FirewallRule(store, zone.name, port.span, source)
-            for zone, source in openings
-            if not zone.accepts_all
-            for store in (RUNTIME, PERMANENT)
-        ]
+            rules += _for_ufw(port, callers, firewall, public=public)
+        rules += _for_firewalld(port, callers, firewall, own_zones, public=public)
     return list(dict.fromkeys(rules))
+
+
+def _for_ufw(port: Port, callers: list[str], firewall: FirewallFacts, *, public: bool) -> list[FirewallRule]:
+    everybody = [ANY_IPV4, ANY_IPV6] if firewall.ufw_ipv6 else [ANY_IPV4]
+    sources = everybody if public else callers
+    return [FirewallRule(UFW, "-", port.span, source) for source in sources]
+
+
+def _for_firewalld(
+    port: Port, callers: list[str], firewall: FirewallFacts, own_zones: list[Zone], *, public: bool
+) -> list[FirewallRule]:
+    """A public port is open to everybody in the host's zones, but a caller may belong to another zone."""
+    open_zones = own_zones if public else []
+    openings = [(zone, source) for zone in open_zones for source in (ANY_IPV4, ANY_IPV6)]
+    for source in callers:
+        openings += [(zone, source) for zone in _zones_of(source, firewall.zones, own_zones) if zone not in open_zones]
+    return [
+        FirewallRule(store, zone.name, port.span, source)
+        for zone, source in openings
+        if not zone.accepts_all
+        for store in (RUNTIME, PERMANENT)
+    ]
 
 
 def missing(cluster: Cluster, host: Host, facts: Facts) -> list[FirewallRule]:

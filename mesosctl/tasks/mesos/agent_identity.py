@@ -17,8 +17,9 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
 from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.refusal import some
 
-FOUND = ("cpus", "mem", "disk", "ports")
+DETECTED = ("cpus", "mem", "disk", "ports")
 """Resources that an agent detects if they are not set."""
 
 
@@ -38,36 +39,41 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
     do."""
     groups: dict[tuple[str, str], list[str]] = {}
     for host in cluster.with_role(Role.AGENT):
-        its = facts.get(host.name)
-        before = its.mesos.agent if its else None
-        wanted = agent_flags(cluster, host, its)
-        if not before or not before.started or before.flags.get("work_dir") != wanted["work_dir"]:
-            continue
-        if original := copied_from(cluster, host, before):
-            what = f"it has the state of the agent on {original}, as a copy of that host would"
-            groups.setdefault((what, _as_its_own(wanted["work_dir"])), []).append(host.name)
-            continue
-        if before.rejected:
-            continue  # these flags are not its identity, and only a change lets it start again
-        found = compare(before.flags, wanted)
-        if before.runtime == "apache":  # the bundled runtime does not use it
-            role, role_now = (flags.get("default_role", "*") for flags in (before.flags, wanted))
-            found.other += [f"default_role: {role} -> {role_now}"] if role != role_now else []
-        additive = wanted.get("reconfiguration_policy") == "additive"
-        refused = found.other if additive else [*found.other, *found.unknown, *found.more]
-        if refused:
-            fix = _as_new(wanted["work_dir"])
-            if not found.other:
-                fix = (
-                    "set reconfiguration_policy: additive in mesos.agent.flags if it only gains resources or "
-                    f"attributes; otherwise {fix}"
-                )
-            if its and (its.mesos.volumes or offered.disk_paths(before.flags.get("resources", ""))):
-                fix += ". Copy the data of its persistent volumes first, because a new agent will not have them"
-            groups.setdefault(("; ".join(refused), fix), []).append(host.name)
+        if host.name in facts and (objection := _objection(cluster, host, facts[host.name])):
+            groups.setdefault(objection, []).append(host.name)
     for (what, fix), names in groups.items():
-        shown = ", ".join(names[:5]) + (f" … ({len(names)} agents)" if len(names) > 5 else "")
-        yield shown, what, fix
+        yield some(names, "agents"), what, fix
+
+
+def _objection(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, str] | None:
+    """Why a host's agent would refuse to start, and what to do; None if it would start."""
+    before, flags = facts.mesos.agent, agent_flags(cluster, host, facts)
+    if not before or not before.started or before.flags.get("work_dir") != flags["work_dir"]:
+        return None
+    if original := copied_from(cluster, host, before):
+        what = f"it has the state of the agent on {original}, as a copy of that host would"
+        return what, _as_its_own(flags["work_dir"])
+    if before.rejected:
+        return None  # these flags are not its identity, and only a change lets it start again
+
+    changes = compare(before.flags, flags)
+    old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
+    if before.runtime == "apache" and old_role != new_role:  # the bundled runtime does not use it
+        changes.other.append(f"default_role: {old_role} -> {new_role}")
+    is_additive = flags.get("reconfiguration_policy") == "additive"
+    refused = changes.other if is_additive else [*changes.other, *changes.unknown, *changes.more]
+    if not refused:
+        return None
+
+    fix = _as_new(flags["work_dir"])
+    if not changes.other:
+        fix = (
+            "set reconfiguration_policy: additive in mesos.agent.flags if it only gains resources or "
+            f"attributes; otherwise {fix}"
+        )
+    if facts.mesos.volumes or offered.disk_paths(before.flags.get("resources", "")):
+        fix += ". Copy the data of its persistent volumes first, because a new agent will not have them"
+    return "; ".join(refused), fix
 
 
 def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
@@ -101,19 +107,28 @@ def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
     for name in ("hostname", "port", "domain"):
         old, new = (" ".join(flags.get(name, "").split()) for flags in (before, now))
         if old != new:
-            (changes.more if name == "domain" and not old else changes.other).append(f"{name}: {old} -> {new}")
-    for kind, found in (("attribute", ()), ("resource", FOUND)):
-        old_items, new_items = (offered.amounts(flags.get(f"{kind}s", "")) for flags in (before, now))
-        for name in dict.fromkeys((*old_items, *new_items)):
-            old, new = old_items.get(name, ""), new_items.get(name, "")
-            if old == new or (_number(old) is not None and _number(old) == _number(new)):
-                continue
-            gained = not old or _within(old, new) or (kind == "resource" and _less(old, new))
-            group = changes.more if gained else changes.other
-            if name in found and not (old and new):
-                group = changes.unknown
-            group.append(f"{kind} {name}: {old or 'none given'} -> {new or 'none given'}")
+            group = changes.more if name == "domain" and not old else changes.other
+            group.append(f"{name}: {old} -> {new}")
+    _compare_items("attribute", before.get("attributes", ""), now.get("attributes", ""), changes)
+    _compare_items("resource", before.get("resources", ""), now.get("resources", ""), changes)
     return changes
+
+
+def _compare_items(kind: str, before: str, now: str, changes: Changes) -> None:
+    """Add the differences between two values of `--attributes` or `--resources`."""
+    old_items, new_items = offered.amounts(before), offered.amounts(now)
+    is_resource = kind == "resource"
+    for name in dict.fromkeys((*old_items, *new_items)):
+        old, new = old_items.get(name, ""), new_items.get(name, "")
+        if old == new or (_number(old) is not None and _number(old) == _number(new)):
+            continue
+        if is_resource and name in DETECTED and not (old and new):
+            group = changes.unknown
+        elif not old or _within(old, new) or (is_resource and _less(old, new)):
+            group = changes.more
+        else:
+            group = changes.other
+        group.append(f"{kind} {name}: {old or 'none given'} -> {new or 'none given'}")
 
 
 def _less(old: str, new: str) -> bool:

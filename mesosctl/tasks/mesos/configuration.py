@@ -108,6 +108,11 @@ class BrowserHosts(NamedTuple):
     hosts: tuple[str, ...]
 
 
+class ConfigurationFile(NamedTuple):
+    content: str
+    mode: str = "0600"
+
+
 def browser_flags(cluster: Cluster) -> dict[str, str]:
     """The flag that names the addresses of the pages. Only the bundled programs know it."""
     if cluster.distribution != "bundled":
@@ -223,21 +228,35 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
     if is_address(host.address):
         flags["ip"] = host.address
+    flags |= _agent_flags_of_distribution(cluster)
+    security = _agent_security_flags(cluster, host)
+    given = {flag: value for flag, value in agent.flags.items() if flag != executor_tls.FLAG or flag not in security}
+    return {**{flag: value for flag, value in flags.items() if value}, **security, **given}
+
+
+def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
+    """The flags that only this distribution's agent has or needs; "" for those that are not set."""
     if isinstance(cluster.distribution, MesosTarball):
-        flags["launcher_dir"] = f"{mesos.prefix}/libexec/mesos"
+        return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
     if isinstance(cluster.distribution, Clusterd):
-        flags["systemd_enable_support"] = "false"  # as its maker runs it; the unit's KillMode keeps the executors
-    if cluster.distribution == "bundled" and cluster.volume_retention:
-        flags["volume_retention"] = cluster.volume_retention
-    if cluster.distribution == "bundled":
-        flags |= _task_limits(cluster.tasks) | _hardening(cluster.hardening)
-        flags |= task_user.agent_flags(cluster) | registry_logins.agent_flags(cluster)
+        return {"systemd_enable_support": "false"}  # as its maker runs it; the unit's KillMode keeps the executors
+    if cluster.distribution != "bundled":
+        return {}
+    return {
+        "volume_retention": cluster.volume_retention or "",
+        **_task_limits(cluster.tasks),
+        **_hardening(cluster.hardening),
+        **task_user.agent_flags(cluster),
+        **registry_logins.agent_flags(cluster),
+    }
+
+
+def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
     if "jwt_secret_key" in security and cluster.distribution != "bundled":
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
     security |= executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
-    given = {flag: value for flag, value in agent.flags.items() if flag != executor_tls.FLAG or flag not in security}
-    return {**{flag: value for flag, value in flags.items() if value}, **security, **given}
+    return security
 
 
 def _task_limits(limits: TaskLimits) -> dict[str, str]:
@@ -261,44 +280,48 @@ def _hardening(hardening: Hardening) -> dict[str, str]:
     }
 
 
-def _wanted(cluster: Cluster, host: Host, facts: Facts) -> dict[str, tuple[str, str] | None]:
-    """Content and mode of each file of the configuration directory; None for files that the host should not have."""
-    master, agent = host.has(Role.MASTER), host.has(Role.AGENT)
-    alias = Alias(f"{configuration_directory(cluster)}/mesos-agent-env.sh")
-    secret = (master or agent) and cluster.zookeeper.credentials
-    files: dict[str, tuple[str, str] | None] = dict.fromkeys(FILES)
-    if master:
+def _wanted(cluster: Cluster, host: Host, facts: Facts) -> dict[str, ConfigurationFile | None]:
+    """The files of the configuration directory by name; None for those that the host should not have."""
+    files: dict[str, ConfigurationFile | None] = dict.fromkeys(FILES)
+    if host.has(Role.MASTER):
         files["mesos-master-env.sh"] = _environment("mesos-master", master_flags(cluster, host))
         files["mesos-deploy-env.sh"] = _text("mesos-deploy-env.sh", Deploy(node_key_path(facts)))
         files["masters"] = _nodes(cluster, Role.MASTER)
         files["agents"] = files["slaves"] = _nodes(cluster, Role.AGENT)
-    if agent:
+    if host.has(Role.AGENT):
+        alias = Alias(f"{configuration_directory(cluster)}/mesos-agent-env.sh")
         files["mesos-agent-env.sh"] = _environment("mesos-agent", agent_flags(cluster, host, facts))
         files["mesos-slave-env.sh"] = _text("mesos-slave-env.sh", alias)
     if services_of(host) and browser_flags(cluster):
         files["browser-hosts"] = _browser_hosts(cluster)
-    if secret and zookeeper_url(cluster, ""):
-        # An agent only reads who leads, which needs no login. Mesos uses the whole content, so there is no newline.
-        files["zk"] = (zookeeper_url(cluster, cluster.mesos.zk_path, login=master or not cluster.vault), "0600")
-    if login_flags(cluster) and (master or host.has(Role.MARATHON)):
-        files["zk-logins"] = ("".join(f"{login}\n" for login in zookeeper_logins(cluster)[1:]), "0600")
-    if others := marathon_logins(cluster) if host.has(Role.MARATHON) else ():
-        files["http-logins"] = ("".join(f"{login}\n" for login in others), "0600")
-    files |= {name: (content, "0600") for name, content in registry_logins.files(cluster, host).items()}
-    files |= {
-        name: (content, "0644" if name in mesos_security.PUBLIC else "0600")
-        for name, content in mesos_security.files(cluster, host).items()
-    }
+    for name, content in _login_files(cluster, host).items():
+        files[name] = ConfigurationFile(content)
+    for name, content in mesos_security.files(cluster, host).items():
+        files[name] = ConfigurationFile(content, "0644" if name in mesos_security.PUBLIC else "0600")
     return files
 
 
+def _login_files(cluster: Cluster, host: Host) -> dict[str, str]:
+    """The content of the files with logins for ZooKeeper, Marathon and Docker's registries, by name."""
+    is_master, is_marathon = host.has(Role.MASTER), host.has(Role.MARATHON)
+    files = {}
+    if (is_master or host.has(Role.AGENT)) and cluster.zookeeper.credentials and zookeeper_url(cluster, ""):
+        # An agent only reads who leads, which needs no login. Mesos uses the whole content, so there is no newline.
+        files["zk"] = zookeeper_url(cluster, cluster.mesos.zk_path, login=is_master or not cluster.vault)
+    if (is_master or is_marathon) and login_flags(cluster):
+        files["zk-logins"] = "".join(f"{login}\n" for login in zookeeper_logins(cluster)[1:])
+    if is_marathon and (others := marathon_logins(cluster)):
+        files["http-logins"] = "".join(f"{login}\n" for login in others)
+    return {**files, **registry_logins.files(cluster, host)}
+
+
 @once_per_cluster
-def _nodes(cluster: Cluster, role: Role) -> tuple[str, str]:
+def _nodes(cluster: Cluster, role: Role) -> ConfigurationFile:
     return _text("nodes", Nodes(f"{role}s", tuple(node.address for node in cluster.with_role(role))))
 
 
 @once_per_cluster
-def _browser_hosts(cluster: Cluster) -> tuple[str, str]:
+def _browser_hosts(cluster: Cluster) -> ConfigurationFile:
     """The addresses of the pages of all masters, agents and Marathons. The programs read the file again when it
     changes."""
     ports = {
@@ -326,28 +349,29 @@ def programs_of(host: Host) -> tuple[str, ...]:
     return tuple(program for role, program in PROGRAMS.items() if host.has(role))
 
 
-def _files(directory: str, wanted: Mapping[str, tuple[str, str] | None], services: tuple[str, ...]) -> list[Resource]:
+def _files(directory: str, wanted: Mapping[str, ConfigurationFile | None], services: tuple[str, ...]) -> list[Resource]:
     found: list[Resource] = []
     for name, entry in wanted.items():
         path = f"{directory}/{name}"
         notify = tuple(program for program in READ_BY.get(name, ()) if program in services)
         found.append(
-            File(path=path, content=entry[0], mode=entry[1], notify=notify, secret=name in SECRET)
+            File(path=path, content=entry.content, mode=entry.mode, notify=notify, secret=name in SECRET)
             if entry
             else FileReverted(path=path, notify=notify)
         )
     return found
 
 
-def _environment(program: str, flags: Mapping[str, str]) -> tuple[str, str]:
+def _environment(program: str, flags: Mapping[str, str]) -> ConfigurationFile:
     """Only root can read the file if the value of a flag holds a secret."""
     variables = {name if name.startswith("LIBPROCESS_") else f"MESOS_{name}": value for name, value in flags.items()}
-    content, mode = _text("mesos-env.sh", Environment(program, tuple(variables.items())))
-    return content, "0600" if any(holds_secret(name, value) for name, value in flags.items()) else mode
+    file = _text("mesos-env.sh", Environment(program, tuple(variables.items())))
+    has_secret = any(holds_secret(name, value) for name, value in flags.items())
+    return file._replace(mode="0600") if has_secret else file
 
 
-def _text(template: str, values: Environment | Alias | Deploy | Nodes | BrowserHosts) -> tuple[str, str]:
-    return render(f"{TEMPLATES}/{template}", values), "0644"
+def _text(template: str, values: Environment | Alias | Deploy | Nodes | BrowserHosts) -> ConfigurationFile:
+    return ConfigurationFile(render(f"{TEMPLATES}/{template}", values), "0644")
 
 
 def _election(cluster: Cluster) -> str:

@@ -10,12 +10,14 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
+from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.mesos import agent_identity, tarball
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
 from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import plural
 
 DRAIN = (
     "drain one agent at a time (mesosctl drain HOST moves its tasks to the others), and bootstrap it alone with "
@@ -52,24 +54,38 @@ REMOVED = AgentChange(
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     for where, what, fix in agent_identity.changed(cluster, facts):
         yield Refusal("agent-identity", where, f"an existing agent would not start with this change: {what}", fix)
+    yield from _frameworks(cluster, facts)
+    for change, names in _hosts_by_change(cluster, facts).items():
+        if losses := _losses(change, [facts[name].mesos for name in names]):
+            what = ". ".join((change.what, *losses))
+            yield Refusal(change.id, some(names, "agents"), what, change.fix, may_be_accepted=True)
+
+
+def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
+    """What would happen to the agents that have run."""
     groups: dict[AgentChange, list[str]] = {}
     for host in cluster.hosts:
-        its = facts.get(host.name)
-        if its and its.mesos.agent and its.mesos.agent.started:
-            if host.has(Role.AGENT) and agent_identity.copied_from(cluster, host, its.mesos.agent):
-                continue  # the tasks in its checkpoints are the original's
-            for change in _changes(cluster, host, its) if host.has(Role.AGENT) else (REMOVED,):
+        agent = facts[host.name].mesos.agent if host.name in facts else None
+        if not (agent and agent.started):
+            continue
+        if not host.has(Role.AGENT):
+            groups.setdefault(REMOVED, []).append(host.name)
+        elif not agent_identity.copied_from(cluster, host, agent):  # a copy's checkpoints have the original's tasks
+            for change in _changes(cluster, host, facts[host.name]):
                 groups.setdefault(change, []).append(host.name)
-    yield from _frameworks(cluster, facts)
-    for change, names in groups.items():
-        of = [facts[name].mesos for name in names]
-        tasks = [task for its in of for task in (its.grouped if change.only_grouped else its.tasks)]
-        volumes = sum(its.volumes for its in of) if change.id == "agent-work-dir" else 0
-        lost = [f"These tasks would end: {some(tasks, 'tasks')}"] if tasks else []
-        lost += [f"{volumes} persistent volume{'' if volumes == 1 else 's'} would be lost"] if volumes else []
-        if lost:
-            what = ". ".join((change.what, *lost))
-            yield Refusal(change.id, some(names, "agents"), what, change.fix, may_be_accepted=True)
+    return groups
+
+
+def _losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
+    """The tasks and the volumes that a change would cost, a sentence for each kind."""
+    losses = []
+    tasks = [task for agent in agents for task in (agent.grouped if change.only_grouped else agent.tasks)]
+    if tasks:
+        losses.append(f"These tasks would end: {some(tasks, 'tasks')}")
+    volumes = sum(agent.volumes for agent in agents)
+    if volumes and change.id == "agent-work-dir":
+        losses.append(f"{plural(volumes, 'persistent volume')} would be lost")
+    return losses
 
 
 def _changes(cluster: Cluster, host: Host, its: Facts) -> Iterator[AgentChange]:

@@ -36,26 +36,35 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Refusal]:
 def out_of_date(cluster: Cluster, trusted: Trusted) -> Refusal | None:
     """What this machine lacks to manage a secured cluster; None if nothing."""
     own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
-    trusted = {name: each for name, each in trusted.items() if each}
-    if not cluster.vault:
-        if all(own.issuperset(each) for each in trusted.values()):
-            return None
-        what = "this machine is out of date: the cluster is secured, but the inventory is not"
-        return Refusal(CLUSTER_SECURED, "", what, _newer_inventory(cluster), may_be_accepted=True)
-    servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
-    related = [each for each in trusted.values() if own.intersection(each)]
-    is_known = any(own.intersection(each) for each in servers or trusted.values())
-    if not trusted or (is_known and all(_is_current(cluster.vault, each) for each in related)):
+    secured = {name: of_host for name, of_host in trusted.items() if of_host}
+    if not secured:
         return None
+    if cluster.vault:
+        return _outdated_vault(cluster, cluster.vault, own, secured)
+    if all(own.issuperset(of_host) for of_host in secured.values()):
+        return None
+    what = "this machine is out of date: the cluster is secured, but the inventory is not"
+    return Refusal(CLUSTER_SECURED, "", what, _newer_inventory(cluster), may_be_accepted=True)
+
+
+def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted: Trusted) -> Refusal | None:
+    """The servers decide which authority is the cluster's. Other hosts only do if no server trusts any."""
+    of_servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
+    deciding = of_servers or list(trusted.values())
+    is_known = any(own.intersection(of_host) for of_host in deciding)
+    related = [of_host for of_host in trusted.values() if own.intersection(of_host)]
+    if is_known and all(_is_current(vault, of_host) for of_host in related):
+        return None
+
     if not has_secrets(cluster):
         what = "this machine does not have the cluster's certificates and passwords"
+    elif is_known:
+        what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
-        theirs = max(authority.made for each in servers or trusted.values() for authority in each)
-        ours = max(authority.made for authority in cluster.vault.authorities)
+        theirs = max(authority.made for of_host in deciding for authority in of_host)
+        ours = max(authority.made for authority in vault.authorities)
         what = (
-            "this machine is out of date: another one has rotated the cluster's certificates and passwords"
-            if is_known
-            else "this machine is out of date: its certificates and passwords are not those of the cluster "
+            "this machine is out of date: its certificates and passwords are not those of the cluster "
             f"(the hosts' were made on {theirs} UTC, this machine's on {ours})"
         )
     return Refusal(CLUSTER_SECRETS, "", what, OBTAIN)

@@ -85,27 +85,42 @@ def _named_servers(facts: Facts) -> set[str]:
 
 def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str]) -> list[_Group]:
     """All clusters among the hosts, except the one that has most of the inventory's servers."""
-    flags = (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags)
-    external = {address for each in flags for flag in ("master", "zk") for address in addresses_in(each.get(flag, ""))}
-    ignored = {*cluster.lost_hosts, *external} - {host.address for host in cluster.hosts}
+    ignored = _outsiders(cluster)
     groups: list[_Group] = []
-    for name, each in facts.items():
-        addresses = _named_servers(each) or ({name} if each.zookeeper.ours else set())
-        servers = {names.get(address, address) for address in addresses - ignored}
-        if not servers:
-            continue
-        group, *others = [group for group in groups if group.servers & servers] or [_Group(servers)]
-        for other in others:
-            group.servers |= other.servers
-            group.hosts += other.hosts
-            groups.remove(other)
-        groups += [] if group.hosts else [group]
-        group.servers |= servers
-        group.hosts.append(name)
+    for name, host_facts in facts.items():
+        addresses = _named_servers(host_facts)
+        if not addresses and host_facts.zookeeper.ours:
+            addresses = {name}  # a standalone ZooKeeper names no peers
+        if servers := {names.get(address, address) for address in addresses - ignored}:
+            _add_host(groups, name, servers)
+
     declared = {host.name for host in identity.servers(cluster)}
     listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
     own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
     return [group for group in groups if group is not own]
+
+
+def _outsiders(cluster: Cluster) -> set[str]:
+    """Addresses that hosts may name without belonging together: lost hosts, and servers that flags point to."""
+    addresses = set(cluster.lost_hosts)
+    for flags in (cluster.mesos.master.flags, cluster.mesos.agent.flags, cluster.marathon.flags):
+        addresses.update(addresses_in(flags.get("master", "")), addresses_in(flags.get("zk", "")))
+    return addresses - {host.address for host in cluster.hosts}
+
+
+def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
+    """Add a host to the group that has one of its servers. If several groups do, they become one."""
+    related = [group for group in groups if group.servers & servers]
+    if not related:
+        groups.append(_Group(servers, [host]))
+        return
+    first, *others = related
+    for other in others:
+        first.servers |= other.servers
+        first.hosts += other.hosts
+        groups.remove(other)
+    first.servers |= servers
+    first.hosts.append(host)
 
 
 def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Refusal:

@@ -6,6 +6,7 @@ import hashlib
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
+from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
@@ -14,16 +15,24 @@ from mesosctl.text import bracketed
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
-    members = cluster.with_role(Role.ZOOKEEPER)
-    programs = [program for its in facts.values() for program in (its.mesos.master, its.mesos.marathon)]
-    owners = [program for program in programs if program and program.started and program.zookeeper]
-    if not members or not owners:
-        return
+    owners = _owners(facts)
+    if owners and cluster.with_role(Role.ZOOKEEPER):
+        yield from _other_ensemble(cluster, facts, owners)
+        yield from _other_login(cluster, owners)
+
+
+def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
+    """The masters and Marathons that have state in ZooKeeper."""
+    programs = [program for of_host in facts.values() for program in (of_host.mesos.master, of_host.mesos.marathon)]
+    return [program for program in programs if program and program.started and program.zookeeper]
+
+
+def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Refusal]:
+    members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
     known = {name for host in cluster.hosts for name in (host.name, bracketed(host.address))}
-    known |= {address for host in members if host.name in facts for address in _former_address(facts[host.name])}
-    have_data = any(_has_data(facts[host.name]) for host in members if host.name in facts)
-    if known.isdisjoint(before) and not have_data:
+    known |= {address for member in members for address in _former_address(member)}
+    if known.isdisjoint(before) and not any(map(_has_data, members)):
         yield Refusal(
             "zookeeper-replaced",
             "",
@@ -33,6 +42,9 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             "time",
             may_be_accepted=True,
         )
+
+
+def _other_login(cluster: Cluster, owners: list[Configured]) -> Iterator[Refusal]:
     logins = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
     if any(owner.login not in ("", *logins) for owner in owners):
         yield Refusal(

@@ -7,7 +7,7 @@ Paxos). Adding or removing a single server is always safe.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
@@ -45,21 +45,31 @@ def changes(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[MemberChange,
         return ()
     # After an interruption servers may differ. The ensemble with more differences from the declared one is the older
     # one.
-    peers = max(present, key=lambda each: (len(each.keys() ^ goal.keys()), sorted(each)))
+    peers = max(present, key=lambda ensemble: (len(ensemble.keys() ^ goal.keys()), sorted(ensemble)))
     names = {bracketed(host.address): host.name for host in cluster.hosts}
-    at = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
-    leaving = sorted(at.keys() - goal.keys(), reverse=True)
-    silent = [number for number in leaving if at[number] not in facts]
+    servers = {number: goal.get(number) or names.get(address, address) for number, address in peers.items()}
+
+    steps = []
+    for turn in _turns(servers, goal, reached=facts.keys()):
+        before = with_members(cluster, servers)
+        joins = turn[0] in goal
+        if joins:
+            hosts = goal[turn[0]]
+            servers[turn[0]] = hosts
+        else:
+            hosts = ", ".join(servers.pop(number) for number in turn)
+        steps.append(MemberChange(before=before, after=with_members(cluster, servers), host=hosts, joins=joins))
+    return tuple(steps)
+
+
+def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collection[str]) -> list[list[int]]:
+    """The ids that join or leave in each change. Both ensembles are given as hosts by id."""
+    leaving = sorted(servers.keys() - goal.keys(), reverse=True)
+    silent = [number for number in leaving if servers[number] not in reached]
     turns = [silent] if silent else []
-    turns += [[number] for number in sorted(goal.keys() - at.keys())]
+    turns += [[number] for number in sorted(goal.keys() - servers.keys())]
     turns += [[number] for number in leaving if number not in silent]
-    found = []
-    for turn in turns:
-        who = ", ".join(at.get(number) or goal[number] for number in turn)
-        joins, before = turn[0] in goal, with_members(cluster, at)
-        at = {**at, turn[0]: who} if joins else {number: name for number, name in at.items() if number not in turn}
-        found.append(MemberChange(before, with_members(cluster, at), who, joins))
-    return tuple(found)
+    return turns
 
 
 def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
@@ -74,7 +84,8 @@ def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str
         elif peers and (its.zookeeper.serves or host.has(Role.ZOOKEEPER)):
             found.append({number: peer.address for number, peer in peers.items()})
     for numbers in unread(cluster, facts):
-        found += [{number: each[number] for number in numbers} for each in found if numbers <= each.keys()][:1]
+        if larger := next((ensemble for ensemble in found if numbers <= ensemble.keys()), None):
+            found.append({number: larger[number] for number in numbers})
     return found
 
 
