@@ -78,7 +78,7 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             name = variables.host_name(host, task_vars["hostvars"][host])
             read = partial(self._cluster, arguments["inventory"], host, task_vars, warnings)
             if arguments["read_host_key"]:
-                is_known = any(each.name == name and each.host_keys for each in read().hosts)
+                is_known = any(known.name == name and known.host_keys for known in read().hosts)
                 return {**result, "changed": False, "host_key": "" if is_known else host_keys.own_key(self._execute)}
             if arguments["host_keys"]:
                 read = partial(self._with_host_keys, read, arguments["host_keys"], task_vars)
@@ -88,13 +88,13 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             done = self._apply(components, arguments)
         except MesosctlError as error:
             raise AnsibleActionFail(str(error)) from None
-        changed = [each for each in done.results if each.status in (Status.CHANGED, Status.PENDING)]
+        changed = [step for step in done.results if step.status in (Status.CHANGED, Status.PENDING)]
         if arguments["look"]:
             return {**result, "changed": False, "host": host, "member": asdict(done.member), "pending": bool(changed)}
         result["changed"] = bool(changed)
-        result["resources"] = [_told(each) for each in changed]
+        result["resources"] = [_told(change) for change in changed]
         if self._task.diff:
-            result["diff"] = [{"prepared": _diff(each)} for each in changed]
+            result["diff"] = [{"prepared": _diff(change)} for change in changed]
         result["warnings"] = [*warnings, *done.notes]
         return result
 
@@ -109,9 +109,9 @@ class ActionModule(ActionBase):  # type: ignore[misc]
             )
         settings = self._templar.template(task_vars[variables.SETTINGS])
         folder = Path(task_vars.get("inventory_dir") or Path.cwd())
-        found = variables.declared(settings, task_vars["groups"], task_vars["hostvars"], host, folder)
-        warnings[:] = found.warnings
-        return found.cluster
+        declaration = variables.declared(settings, task_vars["groups"], task_vars["hostvars"], host, folder)
+        warnings[:] = declaration.warnings
+        return declaration.cluster
 
     def _with_host_keys(self, read: Callable[[], Cluster], variable: str, task_vars: dict[str, Any]) -> Cluster:
         cluster = read()

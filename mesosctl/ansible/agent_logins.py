@@ -16,7 +16,7 @@ from mesosctl.tasks.mesos import shared_login
 def as_found(cluster: Cluster, host: Host, facts: Facts) -> Cluster:
     """The cluster in which the host's agent keeps the shared credential if a master may know no other."""
     if facts.mesos.logins.uses_shared and not all(
-        _mark(cluster, each).exists() for each in cluster.with_role(Role.MASTER)
+        _mark(cluster, master).exists() for master in cluster.with_role(Role.MASTER)
     ):
         return replace(cluster, shared_login=SharedLogin(agents=frozenset({host.name})))
     return cluster

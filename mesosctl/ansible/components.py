@@ -125,7 +125,7 @@ class HostComponents:
                 self._record((), getattr(error, "cause", "refused"))
             raise
         if write:
-            self._record([each.resource for each in done.results if each.status is Status.CHANGED])
+            self._record([result.resource for result in done.results if result.status is Status.CHANGED])
         return done
 
     def remove_lost_roles(self, *, write: bool, diff: bool, step_timeout: int) -> Done:
@@ -145,7 +145,7 @@ class HostComponents:
         cluster = agent_logins.as_found(cluster, self._host, facts)
         refuse(cluster, {self._host.name: facts})
         resources = part.of(
-            [each for name in names for each in tasks.module_of(name).resources(cluster, self._host, facts)]
+            [resource for name in names for resource in tasks.module_of(name).resources(cluster, self._host, facts)]
         )
         if write:
             self._upload(resources, facts)

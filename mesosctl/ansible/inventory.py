@@ -54,7 +54,7 @@ class AnsibleInventory:
     def variables(self, host: Host) -> dict[str, Any]:
         """A host's connection variables. Raises MesosctlError."""
         ssh, endpoint = host.ssh, self._endpoints.of(host)
-        found: dict[str, Any] = {
+        host_variables: dict[str, Any] = {
             "ansible_host": destination(host)[0],
             "ansible_port": endpoint.port,
             "ansible_user": endpoint.user,
@@ -62,14 +62,14 @@ class AnsibleInventory:
         }
         own_key = self._state.operator_key
         if key := ssh.key or (own_key if own_key.exists() else None):
-            found["ansible_ssh_private_key_file"] = str(key)
+            host_variables["ansible_ssh_private_key_file"] = str(key)
         if ssh.password:
-            found["ansible_password"] = _lookup(self._cluster, ssh.password)
+            host_variables["ansible_password"] = _lookup(self._cluster, ssh.password)
         if ssh.sudo or endpoint.user != "root":
-            found["ansible_become"] = True
+            host_variables["ansible_become"] = True
         if ssh.sudo_password:
-            found["ansible_become_password"] = _lookup(self._cluster, ssh.sudo_password)
-        return found
+            host_variables["ansible_become_password"] = _lookup(self._cluster, ssh.sudo_password)
+        return host_variables
 
     def ssh_command(self, host: Host) -> list[str]:
         """The command line of OpenSSH that logs in to a host. `known_hosts` must be written. Raises MesosctlError."""
@@ -114,8 +114,8 @@ class AnsibleInventory:
 
     def _common(self, host: Host) -> list[str]:
         options = [f"UserKnownHostsFile={self.known_hosts}", "GlobalKnownHostsFile=/dev/null"]
-        found = [word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)]
-        return [*found, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
+        words = [word for option in (*options, "StrictHostKeyChecking=yes") for word in ("-o", option)]
+        return [*words, *(["-F", str(host.ssh.config)] if host.ssh.config else [])]
 
     def _forward(self, host: Host, bastion: SshEndpoint) -> str:
         """A ProxyCommand through a bastion. ProxyJump would not pass on the host's key or the trusted keys."""

@@ -51,10 +51,10 @@ class ActionModule(ActionBase):  # type: ignore[misc]
         looks = [variables["hostvars"][name][arguments["look"]] for name in variables["ansible_play_batch"]]
         group = variables["groups"].get(arguments["group"], [])
         try:
-            found = turns(looks, arguments["stage"], group, arguments["outside"], check=self._task.check_mode)
+            planned = turns(looks, arguments["stage"], group, arguments["outside"], check=self._task.check_mode)
         except RefusedError as error:
             raise AnsibleActionFail(str(error)) from None
-        return {**result, "changed": False, "turns": found}
+        return {**result, "changed": False, "turns": planned}
 
 
 def turns(
@@ -89,19 +89,19 @@ def _one_at_a_time(
     names, one_by_one = rolling.order(everyone, needed)
     together = [name for name in names if name in mine]
     everyone = everyone | {name: rolling.RollingMember("follower", restarts=False) for name in together}
-    found: list[Turn] = []
+    planned: list[Turn] = []
     if quorum and len(together) > 1:
         # Each is ready only once others are: all of them start before one is waited for.
-        found.append({"hosts": together, "wait": False})
+        planned.append({"hosts": together, "wait": False})
     if together:
-        found.append({"hosts": together, "wait": sum(bool(each.mode) for each in everyone.values()) >= needed})
+        planned.append({"hosts": together, "wait": sum(bool(member.mode) for member in everyone.values()) >= needed})
     for name in one_by_one:
         if name not in mine:
             continue
         if quorum and (failure := rolling.unsafe(name, everyone, len(everyone))):
             raise _refusal(name, failure)
-        found.append({"hosts": [name], "wait": True})
-    return found
+        planned.append({"hosts": [name], "wait": True})
+    return planned
 
 
 def _members(looks: Sequence[Look]) -> dict[str, rolling.RollingMember]:

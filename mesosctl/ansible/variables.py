@@ -71,7 +71,7 @@ def declared(
         problems = "\n".join(_described(problem, places) for problem in loaded.errors)
         raise InventoryError(f"{plural(len(loaded.errors), 'error')} in Ansible's variables\n{problems}")
     # a secret comes from Ansible's vault, and is in plain text only here
-    warnings = tuple(_described(each, places) for each in loaded.warnings if each.message != PLAIN_TEXT)
+    warnings = tuple(_described(warning, places) for warning in loaded.warnings if warning.message != PLAIN_TEXT)
     return Declared(loaded.cluster, warnings)
 
 
@@ -122,8 +122,8 @@ def _document(
                 f"{own} is already the name of another host", where=f"{HOST}.name of {name}", fix="give it another name"
             )
         hosts[own] = _host(name, variables[name], roles[name])
-    found: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
-    return found
+    document: dict[str, Any] = _plain({"name": NAME, **settings, "hosts": hosts})
+    return document
 
 
 def _text(document: dict[str, Any]) -> str:

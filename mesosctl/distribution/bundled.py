@@ -79,14 +79,14 @@ def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
 
     Raises MesosctlError.
     """
-    found: dict[Platform, Bundle] = {}
+    bundles: dict[Platform, Bundle] = {}
     for host in cluster.hosts:
-        its = facts.get(host.name)
-        if not its or not runs_bundled(cluster, host, its):
+        host_facts = facts.get(host.name)
+        if not host_facts or not runs_bundled(cluster, host, host_facts):
             continue
-        if (platform := platform_of(host, its)) and platform not in found:
-            found[platform] = bundle(platform, cluster.state_dir / "bundles", cluster.proxy.authorities)
-    return replace(cluster, bundles=found)
+        if (platform := platform_of(host, host_facts)) and platform not in bundles:
+            bundles[platform] = bundle(platform, cluster.state_dir / "bundles", cluster.proxy.authorities)
+    return replace(cluster, bundles=bundles)
 
 
 def bundle(platform: Platform, folder: Path, authorities: Sequence[str] = ()) -> Bundle:
@@ -136,7 +136,7 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
     environment = "lib/mesosctl"
     site = f"{environment}/lib/python{platform.python[0]}.{platform.python[1]}/site-packages"
     home = platform.interpreter.rpartition("/")[0]
-    found = {
+    content = {
         f"{environment}/pyvenv.cfg": ArchiveEntry(f"home = {home}\ninclude-system-site-packages = false\n".encode()),
         f"{environment}/bin/python3": ArchiveEntry(link=platform.interpreter),
         **{path: ArchiveEntry(link=target) for path, target in LINKS.items()},
@@ -146,12 +146,12 @@ def entries(platform: Platform, packages: Mapping[PurePosixPath, Path]) -> dict[
         },
     }
     for path, file in _own_files():
-        found[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
+        content[f"{site}/{path}"] = ArchiveEntry(file.read_bytes())
     for path, file in _tree(importlib.resources.files(__package__).joinpath("prefix"), ""):
-        found[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
+        content[path] = ArchiveEntry(file.read_bytes(), path.startswith("sbin/"))
     for path, module in LAUNCHERS.items():
-        found[path] = ArchiveEntry(LAUNCHER.format(module=module, path=path).encode(), executable=True)
-    return found
+        content[path] = ArchiveEntry(LAUNCHER.format(module=module, path=path).encode(), executable=True)
+    return content
 
 
 def pack(content: Mapping[str, ArchiveEntry]) -> bytes:

@@ -78,9 +78,9 @@ def _entries(apt: Path) -> Iterator[tuple[str, str]]:
     """(address, suite) of every http(s) source with Debian's component `main`, in apt's order."""
     for path in [apt / "sources.list", *sorted((apt / "sources.list.d").glob("*.list"))]:
         for line in _read(path).splitlines():
-            found = ONE_LINE.match(line.strip())
-            if found and " main" in line:
-                yield found[1].rstrip("/"), found[2]
+            match = ONE_LINE.match(line.strip())
+            if match and " main" in line:
+                yield match[1].rstrip("/"), match[2]
     for path in sorted((apt / "sources.list.d").glob("*.sources")):
         text = re.sub(r"^#.*\n", "", _read(path), flags=re.MULTILINE)
         for stanza in re.split(r"\n\s*\n", text):

@@ -75,10 +75,10 @@ def _requirements(
     distribution: metadata.Distribution, extras: Iterable[str], wanted: Platform
 ) -> Iterator[Requirement]:
     """The requirements of a distribution on a platform, with some of its extras."""
-    environments = [{**each, "extra": extra} for each in _environments(wanted) for extra in ("", *extras)]
+    environments = [{**environment, "extra": extra} for environment in _environments(wanted) for extra in ("", *extras)]
     for text in distribution.requires or ():
         requirement = Requirement(text)
-        if not requirement.marker or any(requirement.marker.evaluate(each) for each in environments):
+        if not requirement.marker or any(requirement.marker.evaluate(environment) for environment in environments):
             yield requirement
 
 
@@ -123,8 +123,8 @@ def _supported(wanted: Platform) -> set[Tag]:
     if sys.platform == "linux" and wanted.libc.startswith("glibc ") and _version(here) <= _version(wanted.libc):
         platforms.append(f"linux_{wanted.architecture}")  # built on this machine
     interpreter = _interpreter(wanted)
-    found = set(cpython_tags(wanted.python, abis=[interpreter], platforms=platforms))
-    return found | set(compatible_tags(wanted.python, interpreter, platforms))
+    tags = set(cpython_tags(wanted.python, abis=[interpreter], platforms=platforms))
+    return tags | set(compatible_tags(wanted.python, interpreter, platforms))
 
 
 def _interpreter(wanted: Platform) -> str:
@@ -203,7 +203,7 @@ def _platforms(wanted: Platform) -> list[str]:
 
 def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPath, Path]:
     """Modules and licences of some distributions: path below site-packages, and the file here."""
-    found: dict[PurePosixPath, Path] = {}
+    sources: dict[PurePosixPath, Path] = {}
     for distribution in distributions:
         for file in distribution.files or ():
             path = PurePosixPath(*file.parts)
@@ -214,5 +214,5 @@ def files(distributions: Iterable[metadata.Distribution]) -> Mapping[PurePosixPa
                 continue
             source = Path(str(distribution.locate_file(file)))
             if source.is_file():
-                found[path] = source
-    return found
+                sources[path] = source
+    return sources

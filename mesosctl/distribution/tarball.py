@@ -74,14 +74,14 @@ def pinned_for_hosts(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Decla
 
 def ensure_pinned(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
     """Download and verify the pinned release if the hosts of a run need it. Raises MesosctlError."""
-    for each in pinned_for_hosts(cluster, facts):
-        ensure_one(cluster, each)
+    for pinned in pinned_for_hosts(cluster, facts):
+        ensure_one(cluster, pinned)
 
 
 def ensure(cluster: Cluster) -> None:
     """Download the inventory's tarballs if necessary, and verify them. Raises MesosctlError."""
-    for each in declared(cluster):
-        ensure_one(cluster, each)
+    for wanted in declared(cluster):
+        ensure_one(cluster, wanted)
 
 
 def ensure_one(cluster: Cluster, wanted: DeclaredTarball) -> Path:

@@ -127,19 +127,19 @@ def from_hosts(run: Run) -> list[dict[str, Any]]:
         run_command(connection, host.name, command, lines[host.name].append, joined=False, timeout=timeout)
 
     run.on_hosts("audit", run.alive, read)
-    found: dict[str, dict[str, Any]] = {}
+    runs: dict[str, dict[str, Any]] = {}
     for host, changes in lines.items():
         for line in changes:
             if line.count("\t") == 4:  # the last line may be cut off
-                _add(found, host, *line.split("\t"))
-    for record in found.values():
+                _add(runs, host, *line.split("\t"))
+    for record in runs.values():
         record["changed"] = sum(map(len, record["changes"].values()))
-    return sorted(found.values(), key=lambda record: str(record["time"]))
+    return sorted(runs.values(), key=lambda record: str(record["time"]))
 
 
-def _add(found: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str) -> None:
+def _add(runs: dict[str, dict[str, Any]], host: str, time: str, run: str, user: str, action: str, change: str) -> None:
     new = {"result": UNKNOWN, "run": run, "time": _time(int(time)), "user": user, "action": action}
-    record = found.setdefault(run, {**new, "hosts": [], "changes": {}})
+    record = runs.setdefault(run, {**new, "hosts": [], "changes": {}})
     for names in (record["hosts"], record["changes"].setdefault(change, [])):
         if host not in names:
             names.append(host)
@@ -147,13 +147,13 @@ def _add(found: dict[str, dict[str, Any]], host: str, time: str, run: str, user:
 
 def _changes(report: Report) -> dict[str, list[str]]:
     """The hosts where each resource was changed."""
-    found: dict[str, list[str]] = {}
+    hosts_by_resource: dict[str, list[str]] = {}
     for host in report.hosts.values():
         for name in dict.fromkeys(
             result.resource for stage in host.stages for result in stage.results if result.status is Status.CHANGED
         ):
-            found.setdefault(name, []).append(host.host)
-    return found
+            hosts_by_resource.setdefault(name, []).append(host.host)
+    return hosts_by_resource
 
 
 def _words(command: Sequence[str], mask: Callable[[str], str]) -> list[str]:

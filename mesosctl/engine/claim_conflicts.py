@@ -67,7 +67,7 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
         if any(_is_ours(holder, port.program, installed, facts) for holder in holders.get(port.number, ()))
     }
     occupants: tuple[Occupant, ...] = (
-        *_listeners(claims, {port: found for port, found in holders.items() if port not in own_ports}),
+        *_listeners(claims, {port: of_port for port, of_port in holders.items() if port not in own_ports}),
         *_files(claims, installed, answer),
         *_directories(claims, answer),
     )

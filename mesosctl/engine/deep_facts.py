@@ -48,10 +48,10 @@ def program(cluster: Cluster, host: Host) -> str:
 
 def data_folders(cluster: Cluster, host: Host) -> list[str]:
     """The directories where the roles of a host keep data and logs, and where mesosctl keeps replaced files."""
-    found = ["/var/lib/mesosctl"]
+    folders = ["/var/lib/mesosctl"]
     for component in components.of(host):
-        found += component.folders(cluster, host).all
-    return list(dict.fromkeys(found))
+        folders += component.folders(cluster, host).all
+    return list(dict.fromkeys(folders))
 
 
 def _apt_conf(cluster: Cluster, host: Host) -> str:

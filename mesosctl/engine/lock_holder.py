@@ -71,7 +71,8 @@ def by_run(holders: Mapping[str, Holder]) -> list[tuple[Holder, list[str]]]:
     for name, holder in holders.items():
         hosts.setdefault(holder.run, []).append(name)
     return [
-        (min((holders[name] for name in names), key=lambda each: each.since or 0), names) for names in hosts.values()
+        (min((holders[name] for name in names), key=lambda of_host: of_host.since or 0), names)
+        for names in hosts.values()
     ]
 
 

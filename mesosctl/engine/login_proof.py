@@ -51,11 +51,11 @@ def around(run: Run, host: Host, stage: str, resources: Sequence[Resource]) -> I
         yield
     except TransportError as error:
         # a failed installation may have upgraded some packages, too
-        touched = any(each.resource in ids and each.status in (Status.CHANGED, Status.FAILED) for each in results)
-        if touched and any(each.status is Status.FAILED for each in results):
+        touched = any(result.resource in ids and result.status in (Status.CHANGED, Status.FAILED) for result in results)
+        if touched and any(result.status is Status.FAILED for result in results):
             _log_in(run, host, f"\nThe stage also failed: {error.what}")
         raise
-    if any(each.resource in ids and each.status is Status.CHANGED for each in results):
+    if any(result.resource in ids and result.status is Status.CHANGED for result in results):
         _log_in(run, host)
 
 
@@ -65,7 +65,7 @@ def _packages(resources: Sequence[Resource]) -> list[Resource]:
 
 def _hold_back(run: Run, host: Host, packages: Sequence[Resource]) -> None:
     lost = next((name for name, failure in run.report.failures.items() if failure.cause == LOGIN_LOST), "")
-    if lost and any(each.status is Status.PENDING for each in run.dry_run(host, packages).results.values()):
+    if lost and any(result.status is Status.PENDING for result in run.dry_run(host, packages).results.values()):
         raise TransportError(
             "held-back",
             f"no packages were changed, because {lost} has refused SSH logins since its packages were changed",

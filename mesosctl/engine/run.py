@@ -261,14 +261,14 @@ class Run:
         """The facts of other hosts than those of this run; hosts that cannot be reached are missing."""
         surveyed = self._survey.report.hosts if self._survey else {}
         known = self._survey.facts if self._survey else {}
-        found = {host.name: known[host.name] for host in hosts if host.name in known}
+        gathered = {host.name: known[host.name] for host in hosts if host.name in known}
 
         def work(host: Host) -> None:
             with suppress(TransportError):
-                found[host.name] = gather(self.cluster, host, partial(self._execute, host))
+                gathered[host.name] = gather(self.cluster, host, partial(self._execute, host))
 
         self.on_hosts(FACTS_STAGE, [host for host in hosts if host.name not in surveyed], work, told=False)
-        return found
+        return gathered
 
     def fail(self, host: Host, stage: str, failure: HostFailure) -> None:
         """Drop a host from the run."""

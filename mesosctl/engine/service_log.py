@@ -32,7 +32,7 @@ def reason(lines: Sequence[str]) -> str:
     """
     others = [line for line in lines if ":ZOO_" not in line]
     last_words = [line for line in others if _LAST_WORDS.match(line.strip())]
-    return next((found[-1] for found in (last_words, others, lines) if found), "")
+    return next((candidates[-1] for candidates in (last_words, others, lines) if candidates), "")
 
 
 def message_of(line: str) -> str:

@@ -128,16 +128,16 @@ class StageRun:
 
     def _ask_other_members(self, role: Role, members: dict[str, rolling.RollingMember]) -> None:
         """Ask the members outside of this run's hosts what they are; one that cannot be asked does not serve."""
-        items = [item for each in self.resources.values() for item in each]
+        items = [item for of_host in self.resources.values() for item in of_host]
         services = [item for item in items if isinstance(item, Service) and item.member]
         for host in self.run.cluster.with_role(role):
             if host.name in self.run.report.hosts or not services:
                 continue
             try:
-                found = self.run.dry_run(host, services[:1])
+                dry_run = self.run.dry_run(host, services[:1])
             except TransportError:
                 continue
-            members[host.name] = rolling.RollingMember(rolling.member(found).mode, restarts=False)
+            members[host.name] = rolling.RollingMember(rolling.member(dry_run).mode, restarts=False)
 
     def _did_not_come_back(self, names: Sequence[str], members: Mapping[str, rolling.RollingMember]) -> str:
         """The first of these hosts whose restart failed, or ""."""

@@ -11,9 +11,9 @@ from mesosctl.resources.types import Archive, Delivery, Resource, SentFile
 
 def missing(resources: Sequence[Resource], facts: Facts | None) -> Iterator[Archive]:
     """The archives that a host has neither packed nor unpacked."""
-    for each in resources:
-        if isinstance(each, Archive) and not (facts and _arrived(each, facts)):
-            yield each
+    for resource in resources:
+        if isinstance(resource, Archive) and not (facts and _arrived(resource, facts)):
+            yield resource
 
 
 def unsent(delivery: Delivery, facts: Facts | None) -> list[SentFile]:

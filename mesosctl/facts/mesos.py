@@ -194,8 +194,8 @@ def _configured(answer: PrintedValues, program: str) -> Configured | None:
     known = dict(answer.pairs("mesos_program"))
     if program not in known:
         return None
-    found = dict(answer.pairs("mesos_zk")).get(program, "")
-    place, _, login = found.partition(" ")
+    zookeeper_text = dict(answer.pairs("mesos_zk")).get(program, "")
+    place, _, login = zookeeper_text.partition(" ")
     servers, slash, path = place.partition("/")
     checkpoint = answer.first("mesos_checkpoint") if program == "mesos-agent" else ""
     return Configured(

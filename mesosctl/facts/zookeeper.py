@@ -124,13 +124,13 @@ class ZooKeeperFacts:
     @property
     def peers(self) -> dict[int, Peer]:
         """The ensemble that the server is configured for, empty for a standalone server."""
-        found = {}
+        peers = {}
         for key, value in self.settings.items():
             number = key.removeprefix("server.")
             match = _SERVER.match(value)
             if number != key and number.isdigit() and match:
-                found[int(number)] = Peer(match[1].strip(), int(match[2] or 2888), int(match[3] or 3888))
-        return found
+                peers[int(number)] = Peer(match[1].strip(), int(match[2] or 2888), int(match[3] or 3888))
+        return peers
 
     def directory(self, path: str) -> DataDirectory:
         """The content of a directory."""

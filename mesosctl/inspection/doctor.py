@@ -85,10 +85,13 @@ def diagnose(
 ) -> list[Cause]:
     """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
     now = now or datetime.now(UTC)
-    disasters = [Cause(each.id, each.what, each.hosts, each.evidence, each.fix) for each in status.disasters]
+    disasters = [
+        Cause(disaster.id, disaster.what, disaster.hosts, disaster.evidence, disaster.fix)
+        for disaster in status.disasters
+    ]
     lost, checks = disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
     declared = list(_certificates(cluster, now))
-    found = [
+    causes = [
         *lost,
         *checks,
         *_ensembles(cluster, facts),
@@ -98,11 +101,11 @@ def diagnose(
         *_paths(cluster, facts),
     ]
     if not disasters:  # the rest would be their symptoms
-        found += _services(status, _hosts(found))
-        found += _agents(status, _hosts(found))
-        found += _health(cluster, status, _hosts(found))
-        found += _orphans(status)
-    return [_with_command(cause) for cause in _merged(cluster, found)]
+        causes += _services(status, _hosts(causes))
+        causes += _agents(status, _hosts(causes))
+        causes += _health(cluster, status, _hosts(causes))
+        causes += _orphans(status)
+    return [_with_command(cause) for cause in _merged(cluster, causes)]
 
 
 def effects(status: ClusterStatus) -> list[str]:
@@ -123,8 +126,8 @@ def installed_certificates(run: Run) -> dict[str, str]:
         return {}
     path = shlex.quote(f"{configuration_directory(run.cluster)}/certificate.pem")
     answers = ask(run, "certificates", lambda host: f'tell pem "$(base64 -w 0 {path} 2>/dev/null)"\n')
-    found = {name: answer.first("pem") for name, answer in answers.items()}
-    return {name: base64.b64decode(text).decode(errors="replace") for name, text in found.items() if text}
+    encoded = {name: answer.first("pem") for name, answer in answers.items()}
+    return {name: base64.b64decode(text).decode(errors="replace") for name, text in encoded.items() if text}
 
 
 def _hosts(causes: Iterable[Cause]) -> set[str]:
@@ -138,7 +141,7 @@ def _with_command(cause: Cause) -> Cause:
 
 def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     """ZooKeeper servers without the data that they had."""
-    kept = any(server_data(cluster, its).commits for its in facts.values())
+    kept = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in zookeeper_members.emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
         fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
@@ -227,8 +230,8 @@ def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     """Servers that are configured for another ensemble than the inventory declares."""
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
     split = {refusal.where: refusal for refusal in zookeeper_split.refusals(cluster, facts)}
-    for name, its in facts.items():
-        peers = {peer.address.strip("[]") for peer in its.zookeeper.peers.values()}
+    for name, host_facts in facts.items():
+        peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
             yield Cause("ensemble", "split from the ensemble", (name,), split[name].what, split[name].fix)
         elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:
@@ -240,8 +243,10 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     """Programs that keep their state, or look for the masters, at another path than the inventory declares."""
 
     def configured(role: Role) -> dict[str, Configured]:
-        found = {name: getattr(its.mesos, role) for name, its in facts.items() if cluster.host(name).has(role)}
-        return {name: program for name, program in found.items() if program}
+        programs = {
+            name: getattr(host_facts.mesos, role) for name, host_facts in facts.items() if cluster.host(name).has(role)
+        }
+        return {name: program for name, program in programs.items() if program}
 
     what = "wrong path in ZooKeeper"
     for role, key, declared, refusal in (
@@ -346,14 +351,14 @@ def _orphans(status: ClusterStatus) -> Iterator[Cause]:
 
 def _merged(cluster: Cluster, causes: Iterable[Cause]) -> list[Cause]:
     """Merge the same cause on several hosts."""
-    found: dict[tuple[str, str, str, str], list[str]] = {}
+    hosts_by_cause: dict[tuple[str, str, str, str], list[str]] = {}
     for cause in causes:
-        hosts = found.setdefault((cause.id, cause.what, cause.evidence, cause.fix), [])
+        hosts = hosts_by_cause.setdefault((cause.id, cause.what, cause.evidence, cause.fix), [])
         hosts += [host for host in cause.hosts if host not in hosts]
     order = {host.name: place for place, host in enumerate(cluster.hosts)}
     return [
         Cause(id, what, tuple(sorted(hosts, key=lambda name: order.get(name, -1))), evidence, fix)
-        for (id, what, evidence, fix), hosts in found.items()
+        for (id, what, evidence, fix), hosts in hosts_by_cause.items()
     ]
 
 

@@ -157,15 +157,15 @@ def _certified(hosts: tuple[Host, ...], tls: Tls | None, reader: SettingsReader)
     """The hosts with their certificates and keys for TLS."""
     if not tls:
         return hosts
-    found = []
+    certified = []
     for host in hosts:
         if host.roles & {Role.MASTER, Role.AGENT, Role.MARATHON}:
             certificate = _pem("certificate", tls.certificate, "-----BEGIN CERTIFICATE-----", host, reader)
             key = _pem("key", tls.key, "PRIVATE KEY-----", host, reader)
             reference = f"file:{tls.key.replace(HOST, host.name)}"
             host = replace(host, certificate=certificate or "", key=Secret(reference, key))
-        found.append(host)
-    return tuple(found)
+        certified.append(host)
+    return tuple(certified)
 
 
 def _pem(name: str, pattern: str, sign: str, host: Host, reader: SettingsReader) -> str | None:
@@ -236,7 +236,7 @@ def _zookeeper_ids(declared: Mapping[str, dict[str, Any]], reader: SettingsReade
 
 def _check_format(state: ClusterState, reader: SettingsReader) -> None:
     try:
-        found = state.format.read_text(encoding="utf-8", errors="replace").strip()
+        stored = state.format.read_text(encoding="utf-8", errors="replace").strip()
     except FileNotFoundError:
         return
     except OSError as error:
@@ -244,7 +244,7 @@ def _check_format(state: ClusterState, reader: SettingsReader) -> None:
         return
     reader.complain(
         ("name",),
-        f"{state.folder} is in format {found}, which this release of mesosctl does not support",
+        f"{state.folder} is in format {stored}, which this release of mesosctl does not support",
         expected="the release of mesosctl that wrote it, or a newer one",
     )
 

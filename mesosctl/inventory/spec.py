@@ -561,8 +561,8 @@ INVENTORY = Section(
 
 def elsewhere(word: str) -> str:
     """The path of the key `word` if exactly one section has it, otherwise ""."""
-    found = list(_paths(INVENTORY, "", word))
-    return found[0] if len(found) == 1 else ""
+    paths = list(_paths(INVENTORY, "", word))
+    return paths[0] if len(paths) == 1 else ""
 
 
 def _paths(section: Section, prefix: str, word: str) -> Iterator[str]:

@@ -594,8 +594,8 @@ class Cluster:
 
     def settings(self, section: type[Settings]) -> Settings:
         """The settings of a component with its own section of the inventory, or the defaults."""
-        found = self.own.get(section)
-        return found if isinstance(found, section) else section()
+        settings = self.own.get(section)
+        return settings if isinstance(settings, section) else section()
 
     def host(self, name: str) -> Host:
         """The host of that name; KeyError when there is none."""

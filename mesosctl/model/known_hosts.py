@@ -46,8 +46,8 @@ class KnownHosts:
 
         A key marked `@revoked` is never among them.
         """
-        found = {entry.key: None for name in names for entry in self.entries(name, port)}
-        return tuple(key for key in found if key not in self._revoked)
+        keys = {entry.key: None for name in names for entry in self.entries(name, port)}
+        return tuple(key for key in keys if key not in self._revoked)
 
     def entries(self, name: str, port: int) -> list[HostKeyEntry]:
         """The lines with host keys for a name or address at a port, revoked keys included."""
@@ -64,10 +64,10 @@ class KnownHosts:
         return frozenset(self._revoked)
 
     def _naming(self, known: str) -> list[HostKeyEntry]:
-        found = list(self._plain.get(known, ()))
-        found += [entry for salt, digest, entry in self._hashed if _hash(salt, known) == digest]
-        found += [entry for patterns, entry in self._patterns if matches(known, patterns)]
-        return found
+        entries = list(self._plain.get(known, ()))
+        entries += [entry for salt, digest, entry in self._hashed if _hash(salt, known) == digest]
+        entries += [entry for patterns, entry in self._patterns if matches(known, patterns)]
+        return entries
 
     def _line(self, fields: list[str], number: int) -> None:
         revoked, authority = (fields[:1] == [marker] for marker in ("@revoked", "@cert-authority"))

@@ -63,16 +63,16 @@ def parse_users(text: str | bytes) -> Users:
     try:
         users = tuple(
             UserRecord(
-                name=each["name"],
-                level=each["level"],
-                groups=tuple(each["groups"]),
-                hash=each["hash"],
-                revision=int(each["revision"]),
-                changed=str(each["changed"]),
+                name=user["name"],
+                level=user["level"],
+                groups=tuple(user["groups"]),
+                hash=user["hash"],
+                revision=int(user["revision"]),
+                changed=str(user["changed"]),
             )
-            for each in json.loads(text)["users"]
+            for user in json.loads(text)["users"]
         )
-        if all(NAME.fullmatch(each.name) and each.level in LEVELS and _HASH.fullmatch(each.hash) for each in users):
+        if all(NAME.fullmatch(user.name) and user.level in LEVELS and _HASH.fullmatch(user.hash) for user in users):
             return users
     except (TypeError, LookupError) as error:
         raise ValueError(error) from None

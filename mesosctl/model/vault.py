@@ -150,15 +150,15 @@ class Vault:
     def derived_passwords(self, principal: str) -> tuple[str, ...]:
         """Those of `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal` in all generations, the one in
         use first. A host that takes the name of a removed one gets others."""
-        predecessors = sum(principal in (each.host, agent_principal(each.host)) for each in self.revoked)
-        return tuple(_derive(each.seed, f"{principal} {predecessors}") for each in self.generations)
+        predecessors = sum(principal in (gone.host, agent_principal(gone.host)) for gone in self.revoked)
+        return tuple(_derive(generation.seed, f"{principal} {predecessors}") for generation in self.generations)
 
     @property
     def exposed_to(self) -> tuple[str, ...]:
         """The agent-only hosts and the removed hosts that once had secrets of servers which are still valid."""
-        oldest = min(each.made for each in self.generations)
+        oldest = min(generation.made for generation in self.generations)
         agents = (name for name in self.hosts if agent_principal(name) in self.hosts)
-        return tuple(dict.fromkeys((*agents, *(each.host for each in self.revoked if each.exposed >= oldest))))
+        return tuple(dict.fromkeys((*agents, *(gone.host for gone in self.revoked if gone.exposed >= oldest))))
 
     @property
     def newest(self) -> Generation:
@@ -186,7 +186,7 @@ class Vault:
     @property
     def trusted(self) -> str:
         """The certificates of all authorities, as PEM."""
-        return "".join(each.authority.certificate for each in self.generations)
+        return "".join(generation.authority.certificate for generation in self.generations)
 
 
 def fingerprint(certificate: str) -> str:

@@ -227,19 +227,19 @@ class ProxyAddressKind(ScalarKind):
         if not match:
             raise Wrong
         scheme, credentials, server = match[1], match[2], match[3]
-        found = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
-        if not found:
+        host_and_port = re.fullmatch(r"(\[[^\]]+\]|[^:\[\]]+)(?::([0-9]{1,5}))?", server)
+        if not host_and_port:
             raise Wrong
-        host = address(found[1])
-        if scheme is None and not found[2]:
+        host = address(host_and_port[1])
+        if scheme is None and not host_and_port[2]:
             raise Wrong
         scheme = scheme or "http"
         if scheme.lower() not in ("http", "https"):
             raise Wrong(f"a proxy of the scheme {scheme} is not supported")
-        if not found[2] or not 1 <= int(found[2]) <= 65535:
-            raise Wrong("the proxy has no port" if not found[2] else "the proxy's port is out of range")
+        if not host_and_port[2] or not 1 <= int(host_and_port[2]) <= 65535:
+            raise Wrong("the proxy has no port" if not host_and_port[2] else "the proxy's port is out of range")
         username, password = _credentials(credentials)
-        return ProxyAddress(ProxyUrl(scheme.lower(), host, int(found[2])), username, password, nodes.Mark(1, 1))
+        return ProxyAddress(ProxyUrl(scheme.lower(), host, int(host_and_port[2])), username, password, nodes.Mark(1, 1))
 
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "pattern": r"^([Hh][Tt][Tt][Pp][Ss]?://)?.+:[0-9]+/?$"}

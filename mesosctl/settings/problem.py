@@ -84,8 +84,8 @@ def nearest(word: str, choices: Iterable[str]) -> str:
         return re.sub(r"[^a-z0-9]", "", text.lower())
 
     by_plain = {plain(choice): choice for choice in choices}
-    found = difflib.get_close_matches(plain(word), by_plain, n=1, cutoff=0.7)
-    return by_plain[found[0]] if found else ""
+    matches = difflib.get_close_matches(plain(word), by_plain, n=1, cutoff=0.7)
+    return by_plain[matches[0]] if matches else ""
 
 
 def _pointed(source: str, caret: int) -> tuple[str, str]:

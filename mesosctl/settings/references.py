@@ -104,8 +104,8 @@ class MarathonFlagValue(Free):
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         if path[-1] not in MARATHON_SECRETS:
             return super().read(node, path, reader)
-        found = SecretKind().read(node, path, reader)
-        return found.value or "" if isinstance(found, Secret) else found
+        secret = SecretKind().read(node, path, reader)
+        return secret.value or "" if isinstance(secret, Secret) else secret
 
 
 def holds_secret(name: str, value: str) -> bool:
@@ -152,7 +152,7 @@ def secret(reference: str) -> Secret:
 def resolve(text: str, folder: Path) -> Path:
     """Resolve a path of the inventory: `~` is the home directory, `${NAME:-PATH}` a variable of the environment or
     else PATH, and relative paths start at the inventory's folder."""
-    text = _VARIABLE.sub(lambda found: os.environ.get(found[1]) or found[2], text)
+    text = _VARIABLE.sub(lambda variable: os.environ.get(variable[1]) or variable[2], text)
     try:
         return folder / Path(text).expanduser()
     except RuntimeError:  # no such user
@@ -168,12 +168,12 @@ def named_file(text: str, reader: SettingsReader) -> Path:
 
 def masks(cluster: Cluster) -> tuple[str, ...]:
     """Texts that must be masked: every secret value, and each line of a key, the longest first."""
-    found: set[str] = set()
+    texts: set[str] = set()
     for secret in _secrets(cluster):
         if secret.value:
-            found.add(secret.value)
-            found |= {line for line in secret.value.splitlines() if len(line) > 16 and not line.startswith("-----")}
-    return tuple(sorted(found, key=lambda text: (-len(text), text)))
+            texts.add(secret.value)
+            texts |= {line for line in secret.value.splitlines() if len(line) > 16 and not line.startswith("-----")}
+    return tuple(sorted(texts, key=lambda text: (-len(text), text)))
 
 
 def _secrets(cluster: Cluster) -> list[Secret]:

@@ -64,8 +64,8 @@ def read(answers: Iterable[str]) -> tuple[Expiry, ...]:
 
 def expiries(chains: Iterable[str]) -> tuple[Expiry, ...]:
     """The earliest expiry of each kind. A chain is a host's certificate followed by authorities, as PEM."""
-    ends = sorted((each for chain in chains for each in _of_chain(chain)), key=lambda each: -each.until)
-    earliest = {each.kind: each for each in ends}
+    ends = sorted((expiry for chain in chains for expiry in _of_chain(chain)), key=lambda expiry: -expiry.until)
+    earliest = {expiry.kind: expiry for expiry in ends}
     return tuple(earliest[kind] for kind in (HOST, AUTHORITY, INGRESS) if kind in earliest)
 
 
@@ -84,9 +84,9 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
         yield Expiry(INGRESS, int(signed.not_valid_after_utc.timestamp()))
         return
     yield Expiry(HOST, int(signed.not_valid_after_utc.timestamp()))
-    while issuers := [each for each in others if each.subject == signed.issuer]:
-        others = [each for each in others if each not in issuers]
-        signed = max(issuers, key=lambda each: each.not_valid_after_utc)
+    while issuers := [certificate for certificate in others if certificate.subject == signed.issuer]:
+        others = [certificate for certificate in others if certificate not in issuers]
+        signed = max(issuers, key=lambda certificate: certificate.not_valid_after_utc)
         yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
 
 
@@ -103,8 +103,8 @@ def notices(
         ends = {
             host: end
             for host, known in of_host.items()
-            for each in known
-            if each.kind == kind and (end := datetime.fromtimestamp(each.until, UTC)) - now <= notice
+            for expiry in known
+            if expiry.kind == kind and (end := datetime.fromtimestamp(expiry.until, UTC)) - now <= notice
         }
         if not ends:
             continue

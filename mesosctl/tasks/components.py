@@ -18,12 +18,12 @@ COMPONENTS: tuple[Component, ...] = (ZOOKEEPER, MASTER, NAMES, AGENT, MARATHON, 
 
 def open_ports(cluster: Cluster) -> dict[str, list[Port]]:
     """The ports that accept changes without a password, by what everyone who can connect to them may do."""
-    found: dict[str, list[Port]] = {}
+    ports: dict[str, list[Port]] = {}
     for component in COMPONENTS:
         hosts = cluster.with_role(component.role)
         if may := next((may for host in hosts if (may := component.open_to_all(cluster, host))), ""):
-            found.setdefault(may, []).append(of_role(cluster, component.role)[0])
-    return found
+            ports.setdefault(may, []).append(of_role(cluster, component.role)[0])
+    return ports
 
 
 def of(host: Host) -> tuple[Component, ...]:

@@ -81,7 +81,7 @@ class Questions(NamedTuple):
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     monitored = bool(cluster.with_role(Role.MONITORING))
-    found: list[Resource] = []
+    desired: list[Resource] = []
     for service, is_expected, of_service, files in (
         (NODE_EXPORTER, monitored, _node_exporter, (CERTIFICATES, *access.FILES)),
         (ASKER, monitored and _questions(cluster, host) is not None, _asker, (SCRIPT,)),
@@ -89,25 +89,27 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         (alertmanager.SERVICE, alertmanager.runs_on(cluster, host), alertmanager.resources, alertmanager.FILES),
     ):
         if is_expected:
-            found += of_service(cluster, host, facts)
+            desired += of_service(cluster, host, facts)
         elif service in facts.enabled:
-            found.append(ServiceRemoved(name=service, manager=facts.init))
-            found += [FileReverted(path=path) for path in (unit_path(service), *files)]
-    return found
+            desired.append(ServiceRemoved(name=service, manager=facts.init))
+            desired += [FileReverted(path=path) for path in (unit_path(service), *files)]
+    return desired
 
 
 def _node_exporter(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    its = cluster.settings(Monitoring)
-    unit = PrometheusUnit(cluster.name, EXPORTER.program(its.node_exporter), its.node_port, TEXTFILES)
-    unit = unit._replace(services=tuple(each.service for each in COMPONENTS if not each.service.startswith("mesos-")))
-    if not its.node_exporter:
+    settings = cluster.settings(Monitoring)
+    unit = PrometheusUnit(cluster.name, EXPORTER.program(settings.node_exporter), settings.node_port, TEXTFILES)
+    unit = unit._replace(
+        services=tuple(component.service for component in COMPONENTS if not component.service.startswith("mesos-"))
+    )
+    if not settings.node_exporter:
         unit = unit._replace(mounts_flag=_mounts_flag(facts))
     if access.password(cluster):
-        unit = unit._replace(web=f"{_web_flag(its.node_exporter, facts)}={access.EXPORTER_WEB}")
+        unit = unit._replace(web=f"{_web_flag(settings.node_exporter, facts)}={access.EXPORTER_WEB}")
     # Only Prometheus has the password, so an exporter that asks for it is ready.
-    question = get("127.0.0.1", str(its.node_port), "/", tls=bool(unit.web))
+    question = get("127.0.0.1", str(settings.node_port), "/", tls=bool(unit.web))
     return [
-        *installation(EXPORTER, its.node_exporter, NODE_EXPORTER, cluster, facts),
+        *installation(EXPORTER, settings.node_exporter, NODE_EXPORTER, cluster, facts),
         Account(name=USER, home="/var/lib/prometheus"),
         Directory(path=TEXTFILES),
         _certificate_metrics(cluster, host),
@@ -136,7 +138,7 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
         return FileReverted(path=CERTIFICATES)
     name = "mesosctl_certificate_expiry_timestamp_seconds"
     lines = [f"# HELP {name} When the host's certificate, or its authority, expires.", f"# TYPE {name} gauge"]
-    lines += [f'{name}{{kind="{each.kind}"}} {each.until}' for each in expiries]
+    lines += [f'{name}{{kind="{expiry.kind}"}} {expiry.until}' for expiry in expiries]
     return File(path=CERTIFICATES, content="\n".join(lines) + "\n")
 
 
@@ -163,15 +165,15 @@ def _questions(cluster: Cluster, host: Host) -> Questions | None:
 
 
 def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    its = cluster.settings(Monitoring)
-    program = SERVER.program(its.prometheus)
+    settings = cluster.settings(Monitoring)
+    program = SERVER.program(settings.prometheus)
     promtool = f"{program.rpartition('/')[0]}/promtool"
     web = f"--web.config.file={configuration.WEB}" if access.password(cluster) else ""
     check = f"{promtool} check config {configuration.CONFIGURATION}"
     return [
-        *installation(SERVER, its.prometheus, PROMETHEUS, cluster, facts),
+        *installation(SERVER, settings.prometheus, PROMETHEUS, cluster, facts),
         Directory(
-            path=its.data_dir,
+            path=settings.data_dir,
             mode="0750",
             owner=USER,
             group=USER,
@@ -183,7 +185,10 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *configuration.files(cluster, host),
         # Before the restart: until then Prometheus keeps using the files that it has read.
         Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
-        unit_file(PROMETHEUS, PrometheusUnit(cluster.name, program, its.port, its.data_dir, its.retention, web=web)),
+        unit_file(
+            PROMETHEUS,
+            PrometheusUnit(cluster.name, program, settings.port, settings.data_dir, settings.retention, web=web),
+        ),
         # start-cluster starts it after its targets, which would otherwise be missing at first.
         replace(ready_service(PROMETHEUS, ask_prometheus(cluster, "/-/ready"), 200, facts), start=False),
     ]

@@ -75,31 +75,33 @@ def covers(cluster: Cluster, target: str) -> bool:
 
 def warnings(cluster: Cluster) -> list[str]:
     """Warnings about entries that a tool cannot express, one sentence each."""
-    proxy, found = cluster.proxy, []
+    proxy, messages = cluster.proxy, []
     no_proxy, tools = proxy.no_proxy, proxy.tools
     globs = [name for name in no_proxy.hosts if "*" in name]
     if globs:
-        found.append(
+        messages.append(
             f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"
         )
     if no_proxy.cidrs:
         networks = ", ".join(no_proxy.cidrs)
-        found.append(
+        messages.append(
             f"wget, Python's urllib, apt and git:// do not support networks: in {networks} they reach the hosts of "
             "this cluster directly, all other addresses through the proxy"
         )
     coarse = [cidr for cidr in no_proxy.cidrs if not _wildcards(ipaddress.ip_network(cidr, strict=False))]
     if tools.maven and coarse:
-        found.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
+        messages.append(f"Maven cannot express {', '.join(coarse)}: it reaches only the hosts of this cluster directly")
     if tools.packages and no_proxy.domains:
-        found.append(f"apt does not support domains: list the hosts of {', '.join(no_proxy.domains)} in no_proxy.hosts")
+        messages.append(
+            f"apt does not support domains: list the hosts of {', '.join(no_proxy.domains)} in no_proxy.hosts"
+        )
     outside = _outside(cluster)
     if tools.docker and outside:
-        found.append(
+        messages.append(
             f"no network of no_proxy.cidrs covers {', '.join(outside)}, so adding a host will restart Docker; add "
             "the hosts' network there"
         )
-    return found
+    return messages
 
 
 def _outside(cluster: Cluster) -> list[str]:

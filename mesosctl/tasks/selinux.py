@@ -26,20 +26,20 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     mode = cluster.selinux
     if mode is SelinuxMode.UNMANAGED or facts.selinux == "absent":
         return []
-    found: list[Resource] = []
+    desired: list[Resource] = []
     if facts.selinux != "disabled":
-        found.append(_now(SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else mode))
+        desired.append(_now(SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else mode))
     if SelinuxMode.DISABLED in (mode, facts.selinux) and _kernel_argument_counts(facts):
-        found.append(_kernel_argument(mode))
+        desired.append(_kernel_argument(mode))
     later = SelinuxMode.PERMISSIVE if mode is SelinuxMode.ENFORCING and facts.selinux == "disabled" else mode
-    found.append(SettingLine(path=CONFIG, key="SELINUX", value=later.value))
+    desired.append(SettingLine(path=CONFIG, key="SELINUX", value=later.value))
     if (mode is SelinuxMode.DISABLED) != (facts.selinux == "disabled"):
         until = SelinuxMode.PERMISSIVE if mode is SelinuxMode.DISABLED else SelinuxMode.DISABLED
         note = f"reboot required: SELinux is {until.value} until then, and {later.value} after it"
         if later is not mode:
             note += f"; relabel all files during that reboot ({LABEL_ALL}), then run this again to make it {mode.value}"
-        found.append(Command(name="SELinux in the running kernel", check=f"echo {sh(f'note: {note}')}", apply=":"))
-    return found
+        desired.append(Command(name="SELinux in the running kernel", check=f"echo {sh(f'note: {note}')}", apply=":"))
+    return desired
 
 
 def _now(mode: SelinuxMode) -> Command:

@@ -57,12 +57,12 @@ def node_key_path(facts: Facts) -> str:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     keys, superuser = cluster.keys, root(facts)
     login = user_of(facts, facts.ssh.login or host.ssh.user)
-    found: list[Resource] = [_folder(superuser)]
+    desired: list[Resource] = [_folder(superuser)]
     if login.name != superuser.name:
-        found.append(_folder(login))
+        desired.append(_folder(login))
     operators = operator_keys(facts.ssh.operator_keys.get(login.name, ()), keys.operator_public, keys.replaced)
     return [
-        *found,
+        *desired,
         *_authorized(login, "operator", operators, facts),
         *_authorized(superuser, "nodes", _node_keys(cluster), facts),
         Block(path=KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster)),
@@ -82,8 +82,8 @@ def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:
 
 def key_of(line: str) -> str:
     """The key in a line of authorized_keys, without options and comment."""
-    found = re.search(r"(?:^|\s)([\w.@-]+ AAAA\S+)", line)
-    return found[1] if found else line.strip()
+    match = re.search(r"(?:^|\s)([\w.@-]+ AAAA\S+)", line)
+    return match[1] if match else line.strip()
 
 
 @once_per_cluster

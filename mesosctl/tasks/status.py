@@ -119,9 +119,9 @@ class Probe:
 
 def asked(cluster: Cluster, role: Role, hosts: Sequence[HostStatus]) -> dict[str, HostStatus]:
     """The statuses of all hosts with a role, by name; empty if some did not respond, or if there are none."""
-    found = {status.host: status for status in hosts}
+    statuses = {status.host: status for status in hosts}
     names = [host.name for host in cluster.with_role(role)]
-    return {name: found[name] for name in names} if all(name in found for name in names) else {}
+    return {name: statuses[name] for name in names} if all(name in statuses for name in names) else {}
 
 
 @frozen()

@@ -70,6 +70,6 @@ def _is_needed(cluster: Cluster, tool: Tool) -> bool:
     mesos = cluster.distribution.file if isinstance(cluster.distribution, MesosTarball) else None
     settings = [getattr(section, key) for section in cluster.own.values() for key in section.__dataclass_fields__]
     return any(
-        isinstance(each, Tarball) and each.location.endswith(tool.suffix)
-        for each in (cluster.zookeeper.tarball, mesos, *settings)
+        isinstance(source, Tarball) and source.location.endswith(tool.suffix)
+        for source in (cluster.zookeeper.tarball, mesos, *settings)
     )

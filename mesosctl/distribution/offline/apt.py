@@ -91,7 +91,9 @@ class AptRoot(PackageRoot):
         )
 
     def update(self) -> None:
-        others = "".join(f"deb [signed-by={self._key(each)}] {each.address}\n" for each in self._others)
+        others = "".join(
+            f"deb [signed-by={self._key(repository)}] {repository.address}\n" for repository in self._others
+        )
         (self._root / "etc/apt/sources.list").write_text(self._source + others)
         also = ", and the inventory's repositories and their keys" if others else ""
         fix = f"check the mirrors and the proxy of this machine's apt{also}, then run this again"
@@ -100,15 +102,15 @@ class AptRoot(PackageRoot):
     def needed(self, packages: Sequence[str]) -> set[Download]:
         fix = "are these the right names for this release?"
         told = self._output([*APT, "--print-uris", "install", *packages], fix=fix)
-        found = re.findall(r"^'[^']+' (\S+) (\d+)\b", told, re.MULTILINE)
+        matches = re.findall(r"^'[^']+' (\S+) (\d+)\b", told, re.MULTILINE)
         here = {path.name: path.stat().st_size for path in self._archives.glob("*.deb")}
-        return {Download(file, int(size)) for file, size in found if here.get(file) != int(size)}
+        return {Download(file, int(size)) for file, size in matches if here.get(file) != int(size)}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
         self._download([*APT, "--download-only", "install", *packages], progress)
 
     def index(self) -> dict[str, Path]:
-        found: dict[str, Path] = {}
+        files: dict[str, Path] = {}
         entries = []
         paths = sorted(self._archives.glob("*.deb"))
         records = self._records(paths)
@@ -122,23 +124,23 @@ class AptRoot(PackageRoot):
                 path.unlink()
                 raise MesosctlError("the file is damaged and was deleted", where=path.name, fix="run this again")
             name = re.sub(r"_\d+%3a", "_", path.name)
-            found[name] = path
+            files[name] = path
             fields = "".join(f"{field}: {record[field]}\n" for field in FIELDS if field in record)
             entries.append(f"{fields}Filename: ./{name}\nSize: {path.stat().st_size}\nSHA256: {digest}\n")
         index = self._root / self._system.index
         index.write_text("\n".join(entries))
-        return {index.name: index, **found}
+        return {index.name: index, **files}
 
     def _records(self, paths: Sequence[Path]) -> dict[tuple[str, str], dict[str, str]]:
         """The fields of packages in the signed lists, by package and version. Outdated ones are missing."""
         names = [f"{name}={version}" for name, version in map(_identity, paths)]
         told = self._run(["apt-cache", "show", *names])
-        found = {}
+        records = {}
         for stanza in told.stdout.split("\n\n"):
             record = dict(re.findall(r"^([A-Za-z0-9-]+): (.*)$", stanza, re.MULTILINE))
             if record:
-                found[record["Package"], record["Version"]] = record
-        return found
+                records[record["Package"], record["Version"]] = record
+        return records
 
     def _key(self, repository: SignedRepository) -> Path:
         """Download a repository's key. apt tells by the file's ending whether it is text."""

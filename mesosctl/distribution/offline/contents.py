@@ -171,8 +171,10 @@ class OfflineBundle:
         return io.BufferedReader(Pieces(self.path, ranges))
 
     def system(self, os: str, architecture: str) -> TargetSystem | None:
-        found = (each for each in self.manifest.systems if (each.os, each.architecture) == (os, architecture))
-        return next(found, None)
+        matching = (
+            system for system in self.manifest.systems if (system.os, system.architecture) == (os, architecture)
+        )
+        return next(matching, None)
 
     def verify(self, names: Iterable[str] | None = None) -> None:
         """Compare members with the manifest, by default all. Raises RefusedError."""
@@ -200,15 +202,15 @@ def read(path: Path) -> OfflineBundle:
     for name, file in manifest.files.items():
         if name not in members or members[name].size != file.size:
             raise _damaged(path, f"{name} is not complete")
-    return OfflineBundle(path, manifest, {name: (each.offset, each.offset_data) for name, each in members.items()})
+    return OfflineBundle(path, manifest, {name: (info.offset, info.offset_data) for name, info in members.items()})
 
 
 def _manifest(data: bytes, path: Path) -> BundleManifest:
     try:
-        found = msgspec.json.decode(data, type=FormatOnly).format
-        if found not in FORMATS.values():
+        number = msgspec.json.decode(data, type=FormatOnly).format
+        if number not in FORMATS.values():
             raise RefusedError(
-                f"is a bundle of format {found}, and this release of mesosctl reads up to {max(FORMATS.values())}",
+                f"is a bundle of format {number}, and this release of mesosctl reads up to {max(FORMATS.values())}",
                 where=str(path),
                 fix="use the release of mesosctl that made it, or make another one",
             )

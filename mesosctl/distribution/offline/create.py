@@ -71,21 +71,21 @@ class BundleMaker:
         needed = list(tarball.declared(self.cluster))
         if self.cluster.with_role(Role.ZOOKEEPER):
             needed += tarball.pinned(self.cluster, map(requirements.fresh, self.systems))
-        return [each for each in needed if each.tarball.is_remote]
+        return [declared for declared in needed if declared.tarball.is_remote]
 
     def fetch(self, tell: Tell) -> tuple[BundleManifest, dict[str, Path]]:
         """Fetch everything: the manifest, and the files by their paths in the bundle. Raises MesosctlError."""
         files: dict[str, Path] = {}
         for system in self.systems:
             root = self._roots[system.folder]
-            size = sum(each.size for each in self.downloads[system.folder])
+            size = sum(download.size for download in self.downloads[system.folder])
             arrived = partial(_arrived, tell, f"packages of {system.name}", root.arrived(), size)
             for names in root.installations():
                 root.fetch(names, arrived)
             files |= {f"{system.folder}/{name}": path for name, path in root.index().items()}
-        for each in self.tarballs():
-            tell(each.location.rpartition(".")[0], 0, 0)
-            files[f"tarballs/{each.tarball.sha256}"] = tarball.ensure_one(self.cluster, each)
+        for declared in self.tarballs():
+            tell(declared.location.rpartition(".")[0], 0, 0)
+            files[f"tarballs/{declared.tarball.sha256}"] = tarball.ensure_one(self.cluster, declared)
         runtimes = []
         for platform in self._platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
@@ -135,15 +135,15 @@ class BundleMaker:
         return AptRoot(folder, system, others=others)
 
     def _platforms(self) -> list[Platform]:
-        found: dict[Platform, None] = {}
+        platforms: dict[Platform, None] = {}
         systems = [requirements.fresh(system) for system in self.systems]
         # RHEL hosts that were installed with python3.11 keep it
         systems += [replace(facts, offered_python="python3.11") for facts in systems if facts.offered_python]
         for facts in systems:
             for host in self.cluster.hosts:
                 if runs_bundled(self.cluster, host, facts) and (platform := platform_of(host, facts)):
-                    found[platform] = None
-        return list(found)
+                    platforms[platform] = None
+        return list(platforms)
 
 
 def _arrived(tell: Tell, what: str, before: int, size: int, now: int) -> None:

@@ -65,7 +65,7 @@ class DnfRoot(PackageRoot):
 
     def needed(self, packages: Sequence[str]) -> set[Download]:
         here = self._present()
-        return {each for each in self._resolve(packages) if each.file not in here}
+        return {download for download in self._resolve(packages) if download.file not in here}
 
     def fetch(self, packages: Sequence[str], progress: Progress) -> None:
         self._resolve(packages)
@@ -76,8 +76,8 @@ class DnfRoot(PackageRoot):
         here, flat = self._present(), self._work / "repository"
         shutil.rmtree(flat, ignore_errors=True)
         flat.mkdir()
-        found: dict[str, Path] = {}
-        for name in sorted({each.file for downloads in self._resolved.values() for each in downloads}):
+        files: dict[str, Path] = {}
+        for name in sorted({download.file for downloads in self._resolved.values() for download in downloads}):
             if name not in here:
                 raise MesosctlError("dnf did not fetch this package", where=name, fix="run this again")
             if self._run(self._rpm("--define=_pkgverify_level all", "--checksig", str(here[name]))).returncode:
@@ -85,7 +85,7 @@ class DnfRoot(PackageRoot):
                 raise MesosctlError(
                     "the signature is not valid; the file was deleted", where=name, fix="run this again"
                 )
-            found[name] = here[name]
+            files[name] = here[name]
             (flat / name).symlink_to(here[name])
         fix = f"remove {self._root}, and run this again"
         options = ("--no-database", "--changelog-limit=0", "--general-compress-type=gz")
@@ -95,17 +95,17 @@ class DnfRoot(PackageRoot):
         index = self._work / self._system.index
         with tarfile.open(index, "w") as archive:
             archive.add(flat / "repodata", "repodata")
-        return {index.name: index, **found}
+        return {index.name: index, **files}
 
     def _resolve(self, packages: Sequence[str]) -> set[Download]:
         key = tuple(packages)
         if key not in self._resolved:
             done = self._run(self._dnf("--assumeno", "install", *packages))
-            found = transaction(done.stdout)
-            if not found:
+            downloads = transaction(done.stdout)
+            if not downloads:
                 fix = "check the names, and pass --repo for each repository of the release: BaseOS and AppStream"
                 raise self._failure(done.stderr, fix)
-            self._resolved[key] = found
+            self._resolved[key] = downloads
         return self._resolved[key]
 
     def _present(self) -> dict[str, Path]:
@@ -177,7 +177,7 @@ def transaction(output: str) -> set[Download]:
 def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository]) -> configparser.ConfigParser:
     """The enabled repositories of .repo files, and others, all with signatures required. Raises RefusedError."""
     strict = {"gpgcheck": "1", "skip_if_unavailable": "0"}
-    found = configparser.ConfigParser(interpolation=None)
+    merged = configparser.ConfigParser(interpolation=None)
     for file in files:
         parsed = configparser.ConfigParser(interpolation=None, strict=False)
         try:
@@ -195,12 +195,12 @@ def read_repositories(files: Sequence[Path], others: Sequence[SignedRepository])
                     where=str(file),
                     fix="add gpgkey=ADDRESS, or enabled=0",
                 )
-            found[name] = {**parsed[name], **strict, "gpgkey": " ".join(keys)}
-    if not found.sections():
+            merged[name] = {**parsed[name], **strict, "gpgkey": " ".join(keys)}
+    if not merged.sections():
         raise RefusedError("no repository is enabled", where=", ".join(map(str, files)), fix="set enabled=1")
-    for each in others:
-        found[f"mesosctl-{each.name}"] = {"name": each.name, "baseurl": each.address, "gpgkey": each.key, **strict}
-    return found
+    for other in others:
+        merged[f"mesosctl-{other.name}"] = {"name": other.name, "baseurl": other.address, "gpgkey": other.key, **strict}
+    return merged
 
 
 def _key(address: str, file: Path) -> str:

@@ -109,29 +109,29 @@ def refuse(cluster: Cluster, systems: Sequence[TargetSystem]) -> None:
 
 def repositories(cluster: Cluster, system: TargetSystem) -> list[SignedRepository]:
     """The repositories that `bootstrap` would add to hosts with internet."""
-    facts, mesos, found = fresh(system), cluster.distribution, []
+    facts, mesos, needed = fresh(system), cluster.distribution, []
     if cluster.with_role(Role.AGENT) and docker.source(cluster, facts) == "docker":
-        found.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
+        needed.append(SignedRepository("docker", *docker.address_and_key(cluster, facts)))
     if isinstance(mesos, MesosPackages):
         mesos = clusterd.packages_for(mesos, facts)
     if isinstance(mesos, MesosPackages) and mesos.repository and mesos.gpg_key:
-        found.append(SignedRepository("distribution", mesos.repository, mesos.gpg_key))
-    return found
+        needed.append(SignedRepository("distribution", mesos.repository, mesos.gpg_key))
+    return needed
 
 
 def complete(cluster: Cluster, system: TargetSystem, extra: Sequence[str] = ()) -> TargetSystem:
     """The system with the packages that the hosts together would ask for if all of them had it, and `extra` ones."""
     facts = fresh(msgspec.structs.replace(system, components={EXTRA: tuple(extra)}))
-    found: dict[str, dict[str, None]] = {}
+    by_component: dict[str, dict[str, None]] = {}
     for host in cluster.hosts:
         for title, item in titled(cluster, host, facts):
-            found.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
-    found["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
+            by_component.setdefault(title, {}).update(dict.fromkeys(filter(None, item.names)))
+    by_component["Time synchronisation"] = {TIME_SERVICES[facts.family][0]: None}
     if system.manager == "dnf":  # for hosts whose OpenSSL the other packages upgrade
-        found["OpenSSH"] = dict.fromkeys(("openssh-server", "openssh-clients"))
+        by_component["OpenSSH"] = dict.fromkeys(("openssh-server", "openssh-clients"))
     if extra:
-        found[EXTRA] = dict.fromkeys(extra)
-    return msgspec.structs.replace(system, components={title: tuple(names) for title, names in found.items()})
+        by_component[EXTRA] = dict.fromkeys(extra)
+    return msgspec.structs.replace(system, components={title: tuple(names) for title, names in by_component.items()})
 
 
 def titled(

@@ -59,7 +59,7 @@ def hidden(cluster: Cluster, facts: Facts) -> dict[IPv4Network, list[str]]:
     for network in _networks(facts):
         narrower = [route.network for route in routes if route.network.prefixlen > network.prefixlen]
         for address, name in needed.items():
-            if address in network and not any(address in each for each in narrower):
+            if address in network and not any(address in subnet for subnet in narrower):
                 hidden_by.setdefault(network, []).append(name)
     return hidden_by
 

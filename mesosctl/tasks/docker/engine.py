@@ -24,17 +24,17 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     of_registries = [*registries.mirrors(cluster, facts), *registries.authorities(cluster, facts)]
     if source(cluster, facts) == "none":
         return of_registries
-    found: list[Resource] = [*bridge.resources(cluster, facts), *of_registries]
+    desired: list[Resource] = [*bridge.resources(cluster, facts), *of_registries]
     if text := found_engine(cluster, facts):
-        found.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
+        desired.append(Command(name="existing Docker engine", check=f"echo {sh(f'note: {text}')}", apply=":"))
     names = packages(origin(cluster, facts), facts)
     if names and facts.package_manager:
-        found.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
+        desired.append(Packages(names=names, manager=facts.package_manager, proxy=environment(cluster)))
     # The component `proxy` restarts the engine for a new proxy.
     engine = facts.docker_engine
     has_just_answered = bool(engine.version)
     ready = "" if has_just_answered else f"{sh(engine.client or 'docker')} version >/dev/null"
-    return [*found, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
+    return [*desired, Service(name=engine.service, manager=facts.init, ready=ready, restart=False)]
 
 
 def found_engine(cluster: Cluster, facts: Facts) -> str:

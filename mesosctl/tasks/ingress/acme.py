@@ -54,7 +54,7 @@ def packages(cluster: Cluster) -> tuple[str, ...]:
 
 def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequence[str]) -> dict[str, object]:
     proxy, port = cluster.proxy, cluster.settings(Ingress).http_port
-    others = (each for each in cluster.with_role(Role.INGRESS) if each.name != host.name)
+    others = (peer for peer in cluster.with_role(Role.INGRESS) if peer.name != host.name)
     environment = {}
     if proxy.https:
         environment = {"https_proxy": with_login(proxy, proxy.https), "no_proxy": no_proxy.for_environment(cluster)}
@@ -64,7 +64,7 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
         "authorities": "\n".join((acme.ca, *proxy.authorities)) if acme.ca else "",
         "domains": acme.domains,
         "own_certificates": own_certificates,
-        "peers": [f"http://{endpoint(each.address, port)}" for each in others],
+        "peers": [f"http://{endpoint(peer.address, port)}" for peer in others],
         "environment": environment,
     }
 
@@ -72,9 +72,9 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
 def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[HostFailure]:
     """Failed renewals come first, the nearest expiry at the top. Names with the same reason share a message."""
     by_reason: dict[str, list[AcmeCertificate]] = {}
-    for each in sorted(certificates, key=lambda each: (not each.until, each.until)):
-        if each.failure:
-            by_reason.setdefault(each.reason, []).append(each)
+    for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):
+        if certificate.failure:
+            by_reason.setdefault(certificate.reason, []).append(certificate)
     for first, *others in list(by_reason.values())[:_SHOWN]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"

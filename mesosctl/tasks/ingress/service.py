@@ -108,7 +108,8 @@ def _settings(cluster: Cluster, host: Host, chains: list[str]) -> str:
     taken = (port for port in ports.incoming(cluster, host) if port.program != SERVICE)
     document = {
         "marathons": [
-            f"{scheme}://{endpoint(each.address, marathon.client_port)}" for each in cluster.with_role(Role.MARATHON)
+            f"{scheme}://{endpoint(server.address, marathon.client_port)}"
+            for server in cluster.with_role(Role.MARATHON)
         ],
         "login": _login(cluster, host),
         "authorities": (cluster.mesos.tls and cluster.mesos.tls.ca) or "",

@@ -126,18 +126,18 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
     statuses = asked(cluster, Role.MARATHON, hosts)
     if not statuses:
         return None
-    found = members(Role.MARATHON, statuses)
-    leading = statuses[found.leaders[0]].standings[Role.MARATHON] if found.leaders else None
+    election = members(Role.MARATHON, statuses)
+    leading = statuses[election.leaders[0]].standings[Role.MARATHON] if election.leaders else None
     first = leading if isinstance(leading, MarathonState) else MarathonState(standing="")
     frameworks = _frameworks(hosts)
     return Marathons(
-        leaders=found.leaders,
-        followers=found.followers,
-        missing=found.missing,
-        address=service.address(cluster, cluster.host(found.leaders[0])) if found.leaders else "",
+        leaders=election.leaders,
+        followers=election.followers,
+        missing=election.missing,
+        address=service.address(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
         apps=first.apps,
         tasks=first.tasks,
-        subscribed=None if frameworks is None or not found.leaders else service.framework(cluster) in frameworks,
+        subscribed=None if frameworks is None or not election.leaders else service.framework(cluster) in frameworks,
         troubled=first.troubled,
     )
 
@@ -151,12 +151,12 @@ def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Files and links in every folder that Marathon has used on the host."""
-    found: list[Resource] = []
+    leftovers: list[Resource] = []
     for home in dict.fromkeys((*facts.mesos.homes, cluster.marathon.home)):
         before = replace(cluster, marathon=replace(cluster.marathon, home=home))
-        found += configuration.resources(before, replace(host, roles=frozenset()), facts)
-        found += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
-    return found
+        leftovers += configuration.resources(before, replace(host, roles=frozenset()), facts)
+        leftovers += [package.all_links(part, home) for part in (package.MARATHON, package.MARATHON_ALONE)]
+    return leftovers
 
 
 def _open_to_all(cluster: Cluster, host: Host) -> str:

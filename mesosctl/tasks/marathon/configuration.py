@@ -90,30 +90,30 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         tuple(flags.items()),
         not runs_bundled(cluster, host, facts),
     )
-    found: list[Resource] = [
+    desired: list[Resource] = [
         File(path=script, content=render(f"{TEMPLATES}/bin/start-marathon", start), mode="0755", notify=(NAME,)),
         FileReverted(path=secrets, notify=(NAME,)),
     ]
     if hidden:
         content = render(f"{TEMPLATES}/conf/credentials.env", Secrets(tuple(hidden.items())))
-        found[1] = File(path=secrets, content=content, mode="0600", notify=(NAME,), secret=True)
-    found += secret_keys.resources(cluster, host, facts)
-    return [*found, _keystore(cluster, host), _service_file(cluster, facts, script)]
+        desired[1] = File(path=secrets, content=content, mode="0600", notify=(NAME,), secret=True)
+    desired += secret_keys.resources(cluster, host, facts)
+    return [*desired, _keystore(cluster, host), _service_file(cluster, facts, script)]
 
 
 def _keystore(cluster: Cluster, host: Host) -> Resource:
     """The certificate of a secured cluster's Marathon."""
     path = cluster.marathon.keystore
-    its = cluster.vault.hosts.get(host.name) if cluster.vault else None
-    if not its or cluster.marathon.flags.get("ssl_keystore_path") != path:
+    certified = cluster.vault.hosts.get(host.name) if cluster.vault else None
+    if not certified or cluster.marathon.flags.get("ssl_keystore_path") != path:
         return FileReverted(path=path, notify=(NAME,))
     word, note = sh(path), sh(f"created {path}")
-    digest = hashlib.sha256(base64.b64decode(its.keystore)).hexdigest()
+    digest = hashlib.sha256(base64.b64decode(certified.keystore)).hexdigest()
     return Command(
         name=f"keystore {path}",
         check=f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null",
         apply=f"{{ [ -e {word} ] || record {note}; }} && "
-        f"printf %s {its.keystore} | base64 -d >{word}.new && mv {word}.new {word}",
+        f"printf %s {certified.keystore} | base64 -d >{word}.new && mv {word}.new {word}",
         revert=f"rm -f {word} && forget - {note} && ascend - {word}",
         notify=(NAME,),
     )

@@ -31,9 +31,9 @@ def declared(cluster: Cluster) -> str:
 
 def former(cluster: Cluster, facts: Mapping[str, Facts]) -> str | None:
     """The principal of a Marathon that has run with another than the declared one ("" for none); None if none has."""
-    its = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
-    found = {marathon.flags.get(FLAG, "") for marathon in its if marathon and marathon.started}
-    return min(found - {declared(cluster)}, default=None)
+    marathons = (facts[host.name].mesos.marathon for host in cluster.with_role(Role.MARATHON) if host.name in facts)
+    principals = {marathon.flags.get(FLAG, "") for marathon in marathons if marathon and marathon.started}
+    return min(principals - {declared(cluster)}, default=None)
 
 
 def forgotten(cluster: Cluster, host: Host, facts: Facts) -> Command:

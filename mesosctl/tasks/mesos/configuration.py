@@ -143,7 +143,7 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     user, _, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
     if not cluster.vault or cluster.distribution != "bundled" or password != cluster.vault.passwords.get(user):
         return ()
-    return tuple(f"{user}:{each.passwords[user]}" for each in cluster.vault.generations[1:])
+    return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -350,16 +350,16 @@ def programs_of(host: Host) -> tuple[str, ...]:
 
 
 def _files(directory: str, wanted: Mapping[str, ConfigurationFile | None], services: tuple[str, ...]) -> list[Resource]:
-    found: list[Resource] = []
+    files: list[Resource] = []
     for name, entry in wanted.items():
         path = f"{directory}/{name}"
         notify = tuple(program for program in READ_BY.get(name, ()) if program in services)
-        found.append(
+        files.append(
             File(path=path, content=entry.content, mode=entry.mode, notify=notify, secret=name in SECRET)
             if entry
             else FileReverted(path=path, notify=notify)
         )
-    return found
+    return files
 
 
 def _environment(program: str, flags: Mapping[str, str]) -> ConfigurationFile:

@@ -57,10 +57,10 @@ def agent_flags(cluster: Cluster, host: Host, directory: str) -> dict[str, str]:
 def _given(flags: Mapping[str, str]) -> dict[str, str] | None:
     """The inventory's own variables of executors; None if they are in a file, which stays as it is."""
     try:
-        found = json.loads(flags.get(FLAG, "{}"))
+        given = json.loads(flags.get(FLAG, "{}"))
     except ValueError:
         return None
-    return found if isinstance(found, dict) else None
+    return given if isinstance(given, dict) else None
 
 
 def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:

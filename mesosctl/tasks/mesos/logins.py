@@ -59,8 +59,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def with_users_of_servers(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """The cluster with the changes that other control machines have made. Root on an agent must not add users."""
-    servers = (each for name, each in facts.items() if cluster.has_host(name) and cluster.host(name).is_server)
-    users = merge_users(cluster.users, *{each.mesos.users for each in servers})
+    servers = (of_host for name, of_host in facts.items() if cluster.has_host(name) and cluster.host(name).is_server)
+    users = merge_users(cluster.users, *{of_host.mesos.users for of_host in servers})
     return cluster if users == cluster.users else replace(cluster, users=users)
 
 
@@ -196,7 +196,10 @@ def _hashes(cluster: Cluster, principal: str, secret: Secret) -> tuple[str, ...]
     assert cluster.vault
     if not is_generated(cluster, principal):
         return (_hash(cluster.name, principal, secret.reveal(), False),)
-    return tuple(_hash(cluster.name, principal, each.passwords[principal], True) for each in cluster.vault.generations)
+    return tuple(
+        _hash(cluster.name, principal, generation.passwords[principal], True)
+        for generation in cluster.vault.generations
+    )
 
 
 @functools.cache

@@ -119,7 +119,8 @@ fi
 def read(answer: PrintedValues) -> MasterState:
     metrics, agents = answer.metrics(), unpacked_agents(answer.first("slaves"))
     tasks = sum(metrics.get(f"master/tasks_{state}", 0) for state in ("staging", "starting", "running"))
-    drains = {str(each.get("hostname")): each.get("drain_info") or {} for each in agents if each.get("deactivated")}
+    deactivated = [agent for agent in agents if agent.get("deactivated")]
+    drains = {str(agent.get("hostname")): agent.get("drain_info") or {} for agent in deactivated}
     return MasterState(
         standing=answer.first("standing"),
         agents=sum(agent.get("active", True) or agent.get("deactivated", False) for agent in agents)
@@ -147,7 +148,7 @@ def _repair(item: SetAside) -> str:
 
 def unpacked_agents(word: str) -> list[dict[str, Any]]:
     """The agents in the answer to `/slaves`; none if it is missing or cut off."""
-    return [each for each in unpacked(word).get("slaves") or () if isinstance(each, dict)]
+    return [agent for agent in unpacked(word).get("slaves") or () if isinstance(agent, dict)]
 
 
 def _subscribed(metrics: Mapping[str, float]) -> tuple[str, ...] | None:
@@ -163,14 +164,14 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
     statuses = asked(cluster, Role.MASTER, hosts)
     if not statuses:
         return None
-    found = members(Role.MASTER, statuses)
-    leading = statuses[found.leaders[0]].standings[Role.MASTER] if found.leaders else None
+    election = members(Role.MASTER, statuses)
+    leading = statuses[election.leaders[0]].standings[Role.MASTER] if election.leaders else None
     first = leading if isinstance(leading, MasterState) else MasterState(standing="")
     return Masters(
-        leaders=found.leaders,
-        followers=found.followers,
-        missing=found.missing,
-        address=service.master_address(cluster, cluster.host(found.leaders[0])) if found.leaders else "",
+        leaders=election.leaders,
+        followers=election.followers,
+        missing=election.missing,
+        address=service.master_address(cluster, cluster.host(election.leaders[0])) if election.leaders else "",
         agents=first.agents,
         agents_declared=len(cluster.with_role(Role.AGENT)),
         drained=first.drained,
@@ -182,12 +183,12 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Masters | None:
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Files and links in every prefix that the host has had, the agent's too."""
-    found: list[Resource] = []
+    leftovers: list[Resource] = []
     for prefix in dict.fromkeys((*facts.mesos.prefixes, cluster.mesos.prefix)):
         before = replace(cluster, mesos=replace(cluster.mesos, prefix=prefix))
-        found += configuration.resources(before, replace(host, roles=frozenset()), facts)
-        found += [package.all_links(package.MESOS, prefix), sbin.all_links(prefix), *start_scripts.undone(prefix)]
-    return found
+        leftovers += configuration.resources(before, replace(host, roles=frozenset()), facts)
+        leftovers += [package.all_links(package.MESOS, prefix), sbin.all_links(prefix), *start_scripts.undone(prefix)]
+    return leftovers
 
 
 def _folders_in_use(facts: Facts) -> Folders:

@@ -182,14 +182,14 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     prefix = cluster.mesos.prefix
     programs = _links(MESOS, prefix, released=released, some=released, apache=apache)
     if apache:
-        found: list[Resource] = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
+        desired: list[Resource] = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
     else:
-        found = [*start_scripts.undone(prefix), programs]  # those for Apache's programs would be in the way
+        desired = [*start_scripts.undone(prefix), programs]  # those for Apache's programs would be in the way
     if source != "bundled" and runs_bundled(cluster, host, facts):
-        found.append(_links(MARATHON_ALONE, home, released=True, some=True))
+        desired.append(_links(MARATHON_ALONE, home, released=True, some=True))
     elif host.has(Role.MARATHON):
-        found.append(_links(MARATHON, home, released=released, some=source == "bundled"))
-    return found
+        desired.append(_links(MARATHON, home, released=released, some=source == "bundled"))
+    return desired
 
 
 def _release(bundle: Bundle, link: str, services: tuple[str, ...]) -> list[Resource]:
@@ -267,17 +267,19 @@ def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts)
     key = source.gpg_key or ""
     if facts.package_manager != "apt":
         return [File(path=REPO, content=render(REPO[1:], Repository(source.repository, key))), packages]
-    found: list[Resource] = []
+    prerequisites: list[Resource] = []
     if "https://" in (source.repository + key):
-        found.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
+        prerequisites.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))
     if key:
         # the name depends on the address, so that a new address fetches a new key
         path = f"{KEYS}{hashlib.sha256(key.encode()).hexdigest()[:8]}.asc"
         revert = f"rm -f {KEYS}*.asc"
-        found.append(signing_key(cluster, "signing key of Mesos' packages", address=key, path=path, revert=revert))
+        prerequisites.append(
+            signing_key(cluster, "signing key of Mesos' packages", address=key, path=path, revert=revert)
+        )
         key = path
     content = render(SOURCES[1:], Repository(source.repository, key))
-    return [*found, File(path=SOURCES, content=content, notify=("apt-lists",)), packages]
+    return [*prerequisites, File(path=SOURCES, content=content, notify=("apt-lists",)), packages]
 
 
 def _no_packages(facts: Facts) -> list[Resource]:

@@ -47,10 +47,10 @@ def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
 def python_of(facts: Facts) -> Python | None:
     """The interpreter for the runtime, or None if neither the host nor its release has one."""
     packaged = _packaged(facts)
-    for found in _present(facts):
-        if _has_choice(facts) and (name := found.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
-            return found._replace(package=name)
-        return packaged if packaged and found.path == packaged.path else found
+    for python in _present(facts):
+        if _has_choice(facts) and (name := python.path.removeprefix("/usr/bin/")) in RHEL_PACKAGES:
+            return python._replace(package=name)
+        return packaged if packaged and python.path == packaged.path else python
     return packaged
 
 

@@ -50,22 +50,22 @@ CIPHERS = ":".join(
 
 def files(cluster: Cluster, host: Host) -> dict[str, str]:
     """The files of a host."""
-    found: dict[str, str] = {}
+    contents: dict[str, str] = {}
     granted = cluster.mesos.authentication
     if granted:
         if host.has(Role.MASTER):
-            found |= _of_master(cluster, granted)
+            contents |= _of_master(cluster, granted)
         if host.has(Role.AGENT):
-            found |= _of_agent(cluster, granted, host)
+            contents |= _of_agent(cluster, granted, host)
         if host.roles & {Role.MASTER, Role.AGENT} and (rules := acls.content(cluster)):
-            found["acls.json"] = rules
+            contents["acls.json"] = rules
     if host.certificate and host.key:
-        found |= {"certificate.pem": host.certificate, "key.pem": host.key.reveal()}
+        contents |= {"certificate.pem": host.certificate, "key.pem": host.key.reveal()}
         if cluster.mesos.tls and cluster.mesos.tls.ca:
-            found["ca.pem"] = cluster.mesos.tls.ca
+            contents["ca.pem"] = cluster.mesos.tls.ca
         if cluster.vault and cluster.vault.revoked and logins.are_used(cluster):
-            found[REVOKED] = "".join(f"{each}\n" for gone in cluster.vault.revoked for each in gone.certificates)
-    return found
+            contents[REVOKED] = "".join(f"{each}\n" for gone in cluster.vault.revoked for each in gone.certificates)
+    return contents
 
 
 def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
@@ -74,7 +74,9 @@ def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
         del credentials[AGENT]  # it is one of the logins, where it can end without a restart
     contents = {"credentials": _several(credentials, vault)}
     if vault and logins.are_used(cluster):
-        generations = [{"seed": each.seed, AGENT: each.passwords[AGENT]} for each in vault.generations]
+        generations = [
+            {"seed": generation.seed, AGENT: generation.passwords[AGENT]} for generation in vault.generations
+        ]
         contents[SEEDS] = json.dumps({"generations": generations, "revoked": vault.revoked}, indent=2) + "\n"
     return contents
 
@@ -109,11 +111,11 @@ def operator(cluster: Cluster) -> tuple[str, Secret] | None:
 
 def _several(credentials: Mapping[str, Secret], vault: Vault | None) -> str:
     """The secrets of a principal: during a rotation the old and the new one."""
-    found = [_one(*each) for each in credentials.items()]
+    entries = [_one(*credential) for credential in credentials.items()]
     for generation in vault.generations[1:] if vault else ():
         others = generation.passwords.items()
-        found += [{"principal": name, "secret": password} for name, password in others if name in credentials]
-    return _listing(found)
+        entries += [{"principal": name, "secret": password} for name, password in others if name in credentials]
+    return _listing(entries)
 
 
 def _listing(credentials: list[dict[str, str]]) -> str:
@@ -180,7 +182,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
     tls = cluster.mesos.tls
     if not tls:
         return {}
-    found = {
+    environment = {
         "LIBPROCESS_SSL_ENABLED": "true",
         "LIBPROCESS_SSL_CERT_FILE": f"{directory}/certificate.pem",
         "LIBPROCESS_SSL_KEY_FILE": f"{directory}/key.pem",
@@ -189,12 +191,12 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         **(zookeeper_tls.client_variables(cluster) if cluster.distribution == "bundled" else {}),
     }
     if logins.are_used(cluster):
-        found["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
+        environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"
     if tls.ca:
-        found |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
+        environment |= {"LIBPROCESS_SSL_CA_FILE": f"{directory}/ca.pem", "LIBPROCESS_SSL_VERIFY_SERVER_CERT": "true"}
         if any(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
-            found["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
-    return found
+            environment["LIBPROCESS_SSL_VERIFY_IPADD"] = "true"
+    return environment
 
 
 def executor_key(cluster: Cluster, host: Host, directory: str, facts: Facts) -> Resource:

@@ -59,10 +59,10 @@ class HelperScript(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     programs = programs_of(host)
     gone = [program for program in PROGRAMS.values() if program not in programs]
-    found = [resource for program in gone for resource in _retired(program, facts)]
+    removals = [resource for program in gone for resource in _retired(program, facts)]
     prefix = cluster.mesos.prefix
     if facts.init != "systemd":
-        return found + [
+        return removals + [
             File(
                 path=_unit_path(program, facts),
                 content=render("etc/init.d/mesos", HelperScript(program, prefix, cluster.mesos.log_dir)),
@@ -74,7 +74,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     launcher = render(LAUNCHER[1:], Launcher(configuration_directory(cluster), prefix))
     units = {_unit_path(program, facts): program for program in programs}
     return [
-        *found,
+        *removals,
         File(path=LAUNCHER, content=launcher, mode="0755", notify=programs)
         if programs
         else FileReverted(path=LAUNCHER),
@@ -104,15 +104,15 @@ def _unit_path(program: str, facts: Facts) -> str:
 
 def _retired(program: str, facts: Facts) -> list[Resource]:
     """Removes a program from hosts without its role. Its data stay."""
-    found: list[Resource] = [
+    removals: list[Resource] = [
         ServiceRemoved(name=program, manager=facts.init),
         FileReverted(path=_unit_path(program, facts)),
     ]
     if program == AGENT and AGENT in facts.enabled:
         functions = task_functions(facts)
         name = f"tasks of {AGENT} have ended"
-        found.insert(0, Command(name=name, check=f"{functions}! agent_has_work", apply=f"{functions}end_agent"))
-    return found
+        removals.insert(0, Command(name=name, check=f"{functions}! agent_has_work", apply=f"{functions}end_agent"))
+    return removals
 
 
 def task_functions(facts: Facts) -> str:
@@ -199,8 +199,8 @@ def log_file(cluster: Cluster, program: str) -> str:
 
 def work_dir(program: Configured | None) -> tuple[str, ...]:
     """The directory in which a program on a host keeps its data, if it has one."""
-    found = program.flags.get("work_dir", "") if program else ""
-    return (found,) if found else ()
+    path = program.flags.get("work_dir", "") if program else ""
+    return (path,) if path else ()
 
 
 def standing(cluster: Cluster, host: Host) -> str:

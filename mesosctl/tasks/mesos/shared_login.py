@@ -20,7 +20,7 @@ def as_found(cluster: Cluster, facts: Mapping[str, Facts], updated: Collection[s
     if not logins.agents_have_own(cluster):
         return cluster
     waiting = _waiting(cluster, facts, updated)
-    states = [each.mesos.logins for each in facts.values()]
+    states = [host_facts.mesos.logins for host_facts in facts.values()]
     if not any(state.accepts_shared or state.uses_shared for state in states):
         return cluster
     is_needed = is_in_use(cluster, facts) or any(state.rollback_needs_shared for state in states)

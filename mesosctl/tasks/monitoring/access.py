@@ -105,7 +105,7 @@ def alertmanager_web(cluster: Cluster) -> str:
 def _web_configuration(cluster: Cluster, passwords: dict[str, str]) -> str:
     document = {
         **({"tls_server_config": {"cert_file": CERTIFICATE, "key_file": KEY}} if password(cluster) else {}),
-        "basic_auth_users": {name: _bcrypt(f"{cluster.name} {name}", each) for name, each in passwords.items()},
+        "basic_auth_users": {name: _bcrypt(f"{cluster.name} {name}", secret) for name, secret in passwords.items()},
     }
     return json.dumps(document, indent=2) + "\n"  # which is valid YAML
 

@@ -134,10 +134,10 @@ def problems(state: PrometheusState) -> Iterator[HostFailure]:
 def _data(text: str) -> dict[str, Any]:
     """The data of an answer, empty if it is not valid."""
     try:
-        found = json.loads(text)
+        document = json.loads(text)
     except ValueError:
         return {}
-    return dict(found.get("data", {}))
+    return dict(document.get("data", {}))
 
 
 def _number(data: dict[str, Any]) -> int:

@@ -105,12 +105,12 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
 
 @once_per_cluster
 def _jobs(cluster: Cluster) -> tuple[Job, ...]:
-    its = cluster.settings(Monitoring)
+    settings = cluster.settings(Monitoring)
     servers = cluster.with_role(Role.MONITORING)
     secured = {"ca": CA, "username": METRICS, "password": METRICS_PASSWORD} if access.password(cluster) else {}
     return (
-        _job("node", cluster.hosts, f"{access.scheme(cluster)}://:{its.node_port}", **secured),
-        _job(SERVICE, servers, f"{access.scheme(cluster)}://:{its.port}", **secured),
+        _job("node", cluster.hosts, f"{access.scheme(cluster)}://:{settings.node_port}", **secured),
+        _job(SERVICE, servers, f"{access.scheme(cluster)}://:{settings.port}", **secured),
         *_of_mesos(cluster),
         *_of_marathon(cluster),
     )
@@ -172,7 +172,7 @@ def _marathon_credential(cluster: Cluster) -> tuple[str, str] | None:
 def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
     """The files that the jobs name, with their content."""
     of_mesos, of_marathon, tls = _mesos_credential(cluster), _marathon_credential(cluster), cluster.mesos.tls
-    found = {
+    contents = {
         MESOS_PASSWORD: of_mesos[1] if of_mesos else "",
         MARATHON_PASSWORD: of_marathon[1] if of_marathon else "",
         CA: (tls and tls.ca) or "",
@@ -181,7 +181,7 @@ def _secrets(cluster: Cluster, jobs: Sequence[Job]) -> dict[str, str]:
     }
     named = {path for job in jobs for path in (job.password, job.ca)}
     web = {WEB: access.prometheus_web(cluster)} if access.password(cluster) else {}
-    return {path: content for path, content in found.items() if path in named} | web
+    return {path: content for path, content in contents.items() if path in named} | web
 
 
 def _rules(cluster: Cluster) -> Rules:

@@ -47,14 +47,14 @@ def merge(existing: str, proxies: str) -> str:
         data = (existing if existing.strip() else EMPTY).encode()
     except UnicodeEncodeError:
         raise InvalidSettings("the file is not UTF-8") from None
-    found = _find(data)
+    places = _find(data)
     text = f"\n{proxies}".encode()
-    if found.proxies:
-        edits = [(start, end, b"") for start, end in found.ours]
-        edits.append(_inside(data, found.proxies, text, b"\n  </proxies>"))
-    elif found.root:
+    if places.proxies:
+        edits = [(start, end, b"") for start, end in places.ours]
+        edits.append(_inside(data, places.proxies, text, b"\n  </proxies>"))
+    elif places.root:
         block = b"\n  <proxies>" + text + b"\n  </proxies>"
-        edits = [_inside(data, found.root, block, b"\n</settings>")]
+        edits = [_inside(data, places.root, block, b"\n</settings>")]
     else:
         raise InvalidSettings("the document element is not <settings>")
     for start, end, replacement in sorted(edits, reverse=True):
@@ -81,7 +81,7 @@ def _inside(data: bytes, tag: _Tag, text: bytes, close: bytes) -> tuple[int, int
 
 
 def _find(data: bytes) -> _Found:
-    found = _Found()
+    places = _Found()
     stack: list[str] = []
     starts: list[int] = []
     identity: list[str] = []
@@ -93,9 +93,9 @@ def _find(data: bytes) -> _Found:
         stack.append(name)
         starts.append(at)
         if stack == ["settings"]:
-            found.root = _tag(data, at)
-        elif stack == ["settings", "proxies"] and found.proxies is None:
-            found.proxies = _tag(data, at)
+            places.root = _tag(data, at)
+        elif stack == ["settings", "proxies"] and places.proxies is None:
+            places.proxies = _tag(data, at)
         elif stack == ["settings", "proxies", "proxy"]:
             identity.clear()
 
@@ -108,7 +108,7 @@ def _find(data: bytes) -> _Found:
         if stack == ["settings", "proxies", "proxy"] and "".join(identity).strip() in IDS:
             close = data.index(b">", parser.CurrentByteIndex) + 1
             blank = len(data[:start]) - len(data[:start].rstrip())
-            found.ours.append((start - blank, close))
+            places.ours.append((start - blank, close))
         stack.pop()
 
     parser.StartElementHandler = begin
@@ -118,7 +118,7 @@ def _find(data: bytes) -> _Found:
         parser.Parse(data, True)
     except expat.ExpatError as error:
         raise InvalidSettings(f"not well-formed XML: {error}") from None
-    return found
+    return places
 
 
 def _tag(data: bytes, start: int) -> _Tag:

@@ -127,12 +127,14 @@ def warnings(cluster: Cluster) -> list[str]:
     proxy, tools = cluster.proxy, cluster.proxy.tools
     if not proxy.configured:
         return []
-    found = no_proxy.warnings(cluster)
+    messages = no_proxy.warnings(cluster)
     if proxy.http and not proxy.https:
-        found.append("proxy.https is not set, so Docker will reach registries without the proxy; set it too")
+        messages.append("proxy.https is not set, so Docker will reach registries without the proxy; set it too")
     tls = [str(url) for url in (proxy.http, proxy.https, proxy.ftp) if url and url.scheme == "https"]
     if tls and (tools.wget or tools.git):
-        found.append(f"wget and git:// cannot speak TLS to a proxy ({tls[0]}): most proxies are reached with http://")
+        messages.append(
+            f"wget and git:// cannot speak TLS to a proxy ({tls[0]}): most proxies are reached with http://"
+        )
     if proxy.username:
         readable = {
             "profile.d": tools.profile,
@@ -142,10 +144,10 @@ def warnings(cluster: Cluster) -> list[str]:
         }
         names = [name for name, on in readable.items() if on]
         if names:
-            found.append(f"every user of the hosts can read the proxy's credentials in {', '.join(names)}")
+            messages.append(f"every user of the hosts can read the proxy's credentials in {', '.join(names)}")
     if tools.git and not login(proxy).isascii():
-        found.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
-    return found
+        messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
+    return messages
 
 
 def unmergeable(cluster: Cluster, facts: Facts) -> dict[str, str]:
@@ -261,18 +263,20 @@ def _settings_path(user: User) -> str:
 
 
 def _maven(cluster: Cluster, facts: Facts) -> list[Resource]:
-    found: list[Resource] = []
+    desired: list[Resource] = []
     broken = unmergeable(cluster, facts)
     for user in _users(cluster, facts):
         path = _settings_path(user)
         if not _on(cluster, cluster.proxy.tools.maven):
-            found.append(FileReverted(path=path))
+            desired.append(FileReverted(path=path))
         elif path not in broken:
             content = _maven_settings(cluster, facts.files.get(path, ""))
-            found.append(Directory(path=f"{user.home}/.m2", owner=user.name, group=user.group))
+            desired.append(Directory(path=f"{user.home}/.m2", owner=user.name, group=user.group))
             # the passwords and tokens of its servers are somebody else's, in elements of any name
-            found.append(File(path=path, content=content, mode="0600", owner=user.name, group=user.group, secret=True))
-    return found
+            desired.append(
+                File(path=path, content=content, mode="0600", owner=user.name, group=user.group, secret=True)
+            )
+    return desired
 
 
 @once_per_cluster

@@ -54,13 +54,15 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = F
     """
     changes = members.changes(cluster, facts) if in_steps else ()
     split = list(zookeeper_split.refusals(cluster, facts))
-    found = [*split]
+    refused = [*split]
     for check in CHECKS:
         if split and check is zookeeper_members:
             continue  # it would take the stray server for the ensemble, and advise to let the others join it
         declared = changes[0].after if changes and check is zookeeper_members else cluster
-        found += check.refusals(declared, facts)
+        refused += check.refusals(declared, facts)
     for host in cluster.hosts:
-        if its := facts.get(host.name):
-            found += [refusal for component in COMPONENTS for refusal in component.refusals(cluster, host, its)]
-    return [*found, *ownership.refusals(facts, found)]
+        if host_facts := facts.get(host.name):
+            refused += [
+                refusal for component in COMPONENTS for refusal in component.refusals(cluster, host, host_facts)
+            ]
+    return [*refused, *ownership.refusals(facts, refused)]

@@ -88,9 +88,9 @@ def _losses(change: AgentChange, agents: list[MesosFacts]) -> list[str]:
     return losses
 
 
-def _changes(cluster: Cluster, host: Host, its: Facts) -> Iterator[AgentChange]:
-    assert its.mesos.agent is not None
-    before, now = its.mesos.agent.flags, agent_flags(cluster, host)
+def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange]:
+    assert facts.mesos.agent is not None
+    before, now = facts.mesos.agent.flags, agent_flags(cluster, host)
     old, new = before.get("work_dir", ""), now["work_dir"]
     if old != new:
         yield AgentChange(
@@ -99,7 +99,7 @@ def _changes(cluster: Cluster, host: Host, its: Facts) -> Iterator[AgentChange]:
             "without its tasks and volumes",
         )
         return
-    yield from _containers(its.mesos.agent.runtime, before, now)
+    yield from _containers(facts.mesos.agent.runtime, before, now)
     if is_on(before, "LIBPROCESS_SSL_ENABLED") != is_on(now, "LIBPROCESS_SSL_ENABLED") and not is_on(now, DOWNGRADE):
         switched = "on" if is_on(now, "LIBPROCESS_SSL_ENABLED") else "off"
         yield AgentChange(
@@ -124,7 +124,7 @@ def _changes(cluster: Cluster, host: Host, its: Facts) -> Iterator[AgentChange]:
 
 def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """Frameworks without a credential cannot reconnect to masters that require one."""
-    tasks = [task for its in facts.values() for task in its.mesos.tasks]
+    tasks = [task for host_facts in facts.values() for task in host_facts.mesos.tasks]
     for host in cluster.with_role(Role.MASTER):
         before = facts[host.name].mesos.master if host.name in facts else None
         if not (tasks and before and before.started):

@@ -23,7 +23,7 @@ def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Refusal]:
         yield refusal
     elif vault := cluster.vault:
         known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
-        if strangers := [name for name, each in trusted.items() if each and each[0].fingerprint not in known]:
+        if strangers := [name for name, of_host in trusted.items() if of_host and of_host[0].fingerprint not in known]:
             yield Refusal(
                 HOST_AUTHORITY,
                 ", ".join(strangers),

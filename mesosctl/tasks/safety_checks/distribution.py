@@ -20,22 +20,22 @@ from mesosctl.tasks.safety_checks import runtime
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     changed: dict[tuple[str, str], list[str]] = {}
     for host in cluster.hosts:
-        its = facts.get(host.name)
-        if not its:
+        host_facts = facts.get(host.name)
+        if not host_facts:
             continue
         if runs_mesos(host):
-            yield from clusterd.refusals(cluster, host, its)
-        for program, found in (("mesos-master", its.mesos.master), ("mesos-agent", its.mesos.agent)):
-            if found and found.started and found.runtime:
-                now = runtime.declared(cluster, its, program, found.runtime)
-                if now != found.runtime:
-                    changed.setdefault((found.runtime, now), []).append(host.name)
+            yield from clusterd.refusals(cluster, host, host_facts)
+        for program, configured in (("mesos-master", host_facts.mesos.master), ("mesos-agent", host_facts.mesos.agent)):
+            if configured and configured.started and configured.runtime:
+                now = runtime.declared(cluster, host_facts, program, configured.runtime)
+                if now != configured.runtime:
+                    changed.setdefault((configured.runtime, now), []).append(host.name)
                     break
         if (
-            (found := its.mesos.marathon)
-            and found.started
-            and found.runtime == APACHE
-            and runs_bundled(cluster, host, its)
+            (configured := host_facts.mesos.marathon)
+            and configured.started
+            and configured.runtime == APACHE
+            and runs_bundled(cluster, host, host_facts)
         ):
             yield Refusal(
                 "mesos-distribution",

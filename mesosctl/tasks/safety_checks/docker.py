@@ -14,12 +14,12 @@ from mesosctl.tasks.refusal import Refusal
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     for host in cluster.with_role(Role.AGENT):
-        its = facts.get(host.name)
-        if not its:
+        host_facts = facts.get(host.name)
+        if not host_facts:
             continue
-        yield from registries.refusals(cluster, host.name, its)
-        source = docker_repository.origin(cluster, its)
-        if source != "none" and (reason := _unfit(its.docker_engine)):
+        yield from registries.refusals(cluster, host.name, host_facts)
+        source = docker_repository.origin(cluster, host_facts)
+        if source != "none" and (reason := _unfit(host_facts.docker_engine)):
             yield Refusal(
                 "docker-engine",
                 host.name,
@@ -27,7 +27,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
                 "remove it, and bootstrap installs an engine; or set docker.source to none and remove docker from "
                 "mesos.agent.containerizers",
             )
-        sources = docker_repository.existing(cluster, its)
+        sources = docker_repository.existing(cluster, host_facts)
         if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
             yield Refusal(
                 "docker-channel",
@@ -35,21 +35,21 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
                 f"{sources[0].file} has Docker's repository without its channel {cluster.docker.channel}",
                 "add the channel to that file: apt accepts no second file with another key",
             )
-        if source == "os" and not docker_repository.own_package(its):
+        if source == "os" and not docker_repository.own_package(host_facts):
             yield Refusal(
                 "docker-package",
                 host.name,
-                f"no Docker package exists in the repositories of {its.os_id}",
+                f"no Docker package exists in the repositories of {host_facts.os_id}",
                 "set docker.source to docker (Docker's own repository) or none (you install it)",
             )
-        if source == "docker" and its.os_id == "amzn":
+        if source == "docker" and host_facts.os_id == "amzn":
             yield Refusal(
                 "docker-package",
                 host.name,
                 "Docker's repository does not support Amazon Linux",
                 "set docker.source to os",
             )
-        if source == "docker" and its.family == "debian" and not its.os_codename:
+        if source == "docker" and host_facts.family == "debian" and not host_facts.os_codename:
             yield Refusal(
                 "docker-release",
                 host.name,

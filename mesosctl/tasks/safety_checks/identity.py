@@ -45,7 +45,7 @@ def refusals(
     names = _names(cluster, facts)
     foreign = _foreign_groups(cluster, facts, names)
     strangers = {host for group in foreign for host in group.hosts}
-    members = {name: each for name, each in facts.items() if name not in strangers}
+    members = {name: host_facts for name, host_facts in facts.items() if name not in strangers}
     if "zookeeper-login" in accepted:  # it has always been the way to open a secured cluster
         accepted = {*accepted, authority.CLUSTER_SECURED}
     for kind in (
@@ -53,7 +53,7 @@ def refusals(
         _other_members(cluster, members, names, may_shrink=may_shrink),
         _other_names(cluster, members),
         _copied_inventory(cluster, members),
-        authority.refusals(cluster, {name: each.identity.authorities for name, each in members.items()}),
+        authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
     ):
         if left := [refusal for refusal in kind if not (refusal.may_be_accepted and refusal.id in accepted)]:
             return left
@@ -62,7 +62,7 @@ def refusals(
 
 def _names(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, str]:
     """The inventory's hosts by everything that other hosts may call them."""
-    names = {address: name for name, each in facts.items() for address in identity.own_addresses(each)}
+    names = {address: name for name, host_facts in facts.items() for address in identity.own_addresses(host_facts)}
     return names | {alias: host.name for host in cluster.hosts for alias in (host.name, host.address)}
 
 
@@ -125,7 +125,7 @@ def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
 
 def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Refusal:
     record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
-    addresses = sorted(cluster.host(each).address if cluster.has_host(each) else each for each in group.servers)
+    addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
     name = f" ({record.name})" if record else ""
     what = f"belongs to another cluster{name}, whose servers are {some(addresses, 'servers')}"
     return Refusal(OTHER_CLUSTER, ", ".join(group.hosts), what, MOVE, may_be_accepted=True)
@@ -137,9 +137,9 @@ def _other_members(
     """A server always names itself. So an inventory that has nothing else in common with its cluster is another one."""
     if may_shrink and len(cluster.hosts) == 1:
         return
-    for name, each in facts.items():
-        servers = _named_servers(each)
-        others = {address for address in (*servers, *each.identity.agents) if names.get(address) != name}
+    for name, host_facts in facts.items():
+        servers = _named_servers(host_facts)
+        others = {address for address in (*servers, *host_facts.identity.agents) if names.get(address) != name}
         is_server = name in map(names.get, servers)
         if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
             what = f"is a server of a cluster with {some(sorted(others), 'hosts')}, and the inventory has none of these"
@@ -148,7 +148,7 @@ def _other_members(
 
 
 def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
-    recorded = {name: each.identity.record.name for name, each in facts.items() if each.identity.record}
+    recorded = {name: of_host.identity.record.name for name, of_host in facts.items() if of_host.identity.record}
     for other in sorted(set(recorded.values()) - {cluster.name}):
         fix = (
             "check the inventory and the addresses in it. To rename the cluster, first copy the files of "

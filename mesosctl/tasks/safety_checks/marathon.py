@@ -25,7 +25,9 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
     """The Marathons that may have apps, by host."""
     return {
-        name: its.mesos.marathon for name, its in facts.items() if its.mesos.marathon and its.mesos.marathon.started
+        name: of_host.mesos.marathon
+        for name, of_host in facts.items()
+        if of_host.mesos.marathon and of_host.mesos.marathon.started
     }
 
 
@@ -59,7 +61,7 @@ def _way(kind: str) -> str:
 
 def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """A master refuses a known framework that has another principal. Apache's forget it in a run with all hosts."""
-    apache = any(its.mesos.master and its.mesos.master.runtime == tarball.APACHE for its in facts.values())
+    apache = any(of_host.mesos.master and of_host.mesos.master.runtime == tarball.APACHE for of_host in facts.values())
     before, now = principal.former(cluster, facts), principal.declared(cluster)
     if before is None or (apache and all(host.name in facts for host in cluster.hosts)):
         return

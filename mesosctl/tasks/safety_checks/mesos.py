@@ -34,8 +34,8 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 
 def _unread(facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     groups: dict[str, list[str]] = {}
-    for name, its in facts.items():
-        for path in its.mesos.unread:
+    for name, host_facts in facts.items():
+        for path in host_facts.mesos.unread:
             groups.setdefault(path, []).append(name)
     for path, names in groups.items():
         yield Refusal(
@@ -51,12 +51,12 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """The registry must stay in its place."""
     groups: dict[tuple[str, str, str], list[str]] = {}
     for host in cluster.with_role(Role.MASTER):
-        its = facts.get(host.name)
-        before = its.mesos.master if its else None
-        if not its or not before or not before.started:
+        host_facts = facts.get(host.name)
+        before = host_facts.mesos.master if host_facts else None
+        if not host_facts or not before or not before.started:
             continue
         old, new = _in_place(before), _declared(cluster, host, before.runtime)
-        if old == new or not old or _was_moved(old, new, its):
+        if old == new or not old or _was_moved(old, new, host_facts):
             continue
         groups.setdefault((old, new, before.runtime), []).append(host.name)
     for (old, new, kind), names in groups.items():
@@ -97,9 +97,9 @@ def _registry(kind: str, flags: Mapping[str, str], zk_path: str) -> str:
     return f"ZooKeeper at {zk_path}" if zk_path else f"{flags.get('work_dir', '')}/registry"
 
 
-def _was_moved(old: str, new: str, its: Facts) -> bool:
+def _was_moved(old: str, new: str, facts: Facts) -> bool:
     """Whether there is nothing at the old place, or the operator has copied it to the new one."""
-    return old.startswith("/") and (old not in its.mesos.data or new in its.mesos.data)
+    return old.startswith("/") and (old not in facts.mesos.data or new in facts.mesos.data)
 
 
 def _folder(path: str) -> str:
@@ -109,8 +109,8 @@ def _folder(path: str) -> str:
 def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """A master that is not stopped still has a vote in the replicated log."""
     known = {name for host in cluster.hosts for name in (host.name, host.address)}
-    logs = [its for its in facts.values() if _quorum_of_log(its) is not None]
-    gone = sorted({address for its in logs for address in its.mesos.masters} - known)
+    logs = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
+    gone = sorted({address for host_facts in logs for address in host_facts.mesos.masters} - known)
     if gone:
         yield Refusal(
             "mesos-master-left",
@@ -146,7 +146,7 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """For masters with a replicated log."""
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
-    configured = {name: quorum for name, its in facts.items() if (quorum := _quorum_of_log(its)) is not None}
+    configured = {name: quorum for name, of_host in facts.items() if (quorum := _quorum_of_log(of_host)) is not None}
     new = cluster.mesos.quorum
     for old in sorted({quorum for quorum in configured.values() if quorum != new}):
         unseen = {name for name in masters if name not in facts}
@@ -165,10 +165,10 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             )
 
 
-def _quorum_of_log(its: Facts) -> int | None:
+def _quorum_of_log(facts: Facts) -> int | None:
     """The quorum of a master that has a replicated log."""
-    master = its.mesos.master
-    if not master or f"{master.flags.get('work_dir', '')}/{LOG}" not in its.mesos.data:
+    master = facts.mesos.master
+    if not master or f"{master.flags.get('work_dir', '')}/{LOG}" not in facts.mesos.data:
         return None
     quorum = master.flags.get("quorum", "1")
     return int(quorum) if quorum.isdecimal() else None

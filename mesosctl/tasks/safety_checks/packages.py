@@ -11,11 +11,11 @@ from mesosctl.tasks.refusal import Refusal, some
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
-    found: dict[PackageFacts, list[str]] = {}
+    hosts_by_packages: dict[PackageFacts, list[str]] = {}
     for host in cluster.hosts:
         if host.name in facts and facts[host.name].packages.removed:
-            found.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
-    for packages, names in found.items():
+            hosts_by_packages.setdefault(replace(facts[host.name].packages, upgraded=()), []).append(host.name)
+    for packages, names in hosts_by_packages.items():
         yield Refusal(
             f"package-removal:{','.join(packages.removed)}",
             some(names, "hosts"),

@@ -13,8 +13,8 @@ from mesosctl.text import bracketed
 def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     """The refusals for a reset of these hosts."""
     staying = {bracketed(host.address): host.name for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts}
-    for its in facts.values():
-        peers = its.zookeeper.peers if its.zookeeper.ours else {}
+    for host_facts in facts.values():
+        peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         left = [staying[peer.address] for peer in peers.values() if peer.address in staying]
         if left and len(left) <= len(peers) // 2:
             yield Refusal(

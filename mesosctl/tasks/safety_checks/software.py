@@ -21,27 +21,27 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     yield from _without_program(cluster, facts)
     yield from _old_kernels(cluster, facts)
     for host in cluster.hosts:
-        its = facts.get(host.name)
-        if not its:
+        system = facts.get(host.name)
+        if not system:
             continue
-        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, its):
+        if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, system):
             yield Refusal(
                 "zookeeper-package",
                 host.name,
-                f"no ZooKeeper package exists for {its.os_id or 'this system'}, and release {package.PINNED_VERSION} "
+                f"no ZooKeeper package exists for {system.os_id or 'this system'}, and release {package.PINNED_VERSION} "
                 "would replace the server that was set up here",
                 "set zookeeper.tarball to the release that it runs, with location and sha256",
                 may_be_accepted=True,
             )
-        if runs_bundled(cluster, host, its) and not python_of(its):
+        if runs_bundled(cluster, host, system) and not python_of(system):
             yield Refusal(
                 "mesos-python",
                 host.name,
-                f"the runtime needs Python 3.11 or newer, and neither the host nor {its.os_id or 'its system'} "
-                f"{its.os_version} has one",
+                f"the runtime needs Python 3.11 or newer, and neither the host nor {system.os_id or 'its system'} "
+                f"{system.os_version} has one",
                 "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
             )
-        for path, reason in proxy.unmergeable(cluster, its).items():
+        for path, reason in proxy.unmergeable(cluster, system).items():
             yield Refusal(
                 "maven-settings",
                 host.name,

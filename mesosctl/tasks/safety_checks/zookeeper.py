@@ -81,16 +81,16 @@ def _key(cluster: Cluster, path: str) -> str:
     return "zookeeper.data_dir" if path == cluster.zookeeper.data_dir else "zookeeper.data_log_dir"
 
 
-def _unread(host: Host, its: ZooKeeperFacts) -> Iterator[Refusal]:
+def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
     """Refuses if it is unknown whether there are data to lose."""
-    if its.config == "unreadable":
+    if server.config == "unreadable":
         yield Refusal(
             "zookeeper-unknown",
             host.name,
             f"{CONF}/zoo.cfg cannot be read, or names no absolute path for data, so this run might lose data",
             "repair that file; or remove it, if no ZooKeeper ever ran here",
         )
-    for directory in its.directories.values():
+    for directory in server.directories.values():
         if directory.unread:
             yield Refusal(
                 "zookeeper-unknown",
@@ -100,14 +100,20 @@ def _unread(host: Host, its: ZooKeeperFacts) -> Iterator[Refusal]:
             )
 
 
-def _without_log(host: Host, its: ZooKeeperFacts) -> Iterator[Refusal]:
+def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
     """A stopped server with snapshots only: its log may be on another disk that is not mounted."""
-    data, log = its.directory(its.data_dir), its.directory(its.log_dir)
-    if its.started and its.mode == "silent" and its.log_dir != its.data_dir and data.commits and not log.logs:
+    data, log = server.directory(server.data_dir), server.directory(server.log_dir)
+    if (
+        server.started
+        and server.mode == "silent"
+        and server.log_dir != server.data_dir
+        and data.commits
+        and not log.logs
+    ):
         yield Refusal(
             "zookeeper-data",
             host.name,
-            f"its ZooKeeper is stopped, and {its.log_dir} has no transaction log: it would start from a snapshot, "
+            f"its ZooKeeper is stopped, and {server.log_dir} has no transaction log: it would start from a snapshot, "
             "without later changes",
             "mount the disk or restore the directory, then run this again",
             may_be_accepted=True,
@@ -116,19 +122,19 @@ def _without_log(host: Host, its: ZooKeeperFacts) -> Iterator[Refusal]:
 
 def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
     """Data are moved to another directory only if it is empty and has enough space."""
-    its = facts.zookeeper
+    server = facts.zookeeper
     if zookeeper_place.present(cluster, facts) is None:
         return
     zookeeper = cluster.zookeeper
     for kind, old, new in (
-        ("rest", its.data_dir, zookeeper.data_dir),
-        ("log", its.log_dir, zookeeper.data_log_dir or zookeeper.data_dir),
+        ("rest", server.data_dir, zookeeper.data_dir),
+        ("log", server.log_dir, zookeeper.data_log_dir or zookeeper.data_dir),
     ):
-        source, target = its.directory(old), its.directory(new)
+        source, target = server.directory(old), server.directory(new)
         if old == new or (source.identity and source.identity == target.identity):
             continue
-        copied = (new, kind) in its.moved or its.moved.get((old, kind)) == new
-        own = new in (its.data_dir, its.log_dir)
+        copied = (new, kind) in server.moved or server.moved.get((old, kind)) == new
+        own = new in (server.data_dir, server.log_dir)
         taken = (target.logs and (kind == "log" or not own)) or (target.snapshots and (kind == "rest" or not own))
         if taken and not copied:
             yield Refusal(
@@ -138,11 +144,11 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
                 f"choose an empty directory ({_key(cluster, new)}), or move away the contents of {new}",
             )
             return
-        if source.mount != target.mount and target.free_mb < its.size_mb + SPARE_MB:
+        if source.mount != target.mount and target.free_mb < server.size_mb + SPARE_MB:
             yield Refusal(
                 "zookeeper-space",
                 host.name,
-                f"the data would move from {old} to {new}: they take {its.size_mb} MB, and {target.mount} has "
+                f"the data would move from {old} to {new}: they take {server.size_mb} MB, and {target.mount} has "
                 f"{target.free_mb} MB free",
                 f"free some space, or choose another directory ({_key(cluster, new)})",
             )
@@ -185,8 +191,8 @@ def _myid(cluster: Cluster, facts: Facts | None) -> str:
     """The id of the present server, or the one in the directory where a new one would start."""
     if facts is None:
         return ""
-    its = facts.zookeeper
-    return its.directory(its.data_dir or cluster.zookeeper.data_dir).myid
+    server = facts.zookeeper
+    return server.directory(server.data_dir or cluster.zookeeper.data_dir).myid
 
 
 def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
@@ -194,10 +200,10 @@ def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     zookeeper = cluster.zookeeper
     new = (zookeeper.peer_port, zookeeper.election_port)
     members = {host.zookeeper_id for host in cluster.with_role(Role.ZOOKEEPER)}
-    serving = [its.zookeeper for its in facts.values() if its.zookeeper.serves]
-    for its in serving:
-        old = {peer[1:] for number, peer in its.peers.items() if number in members}
-        if len(its.peers) > 1 and old - {new}:
+    serving = [of_host.zookeeper for of_host in facts.values() if of_host.zookeeper.serves]
+    for server in serving:
+        old = {peer[1:] for number, peer in server.peers.items() if number in members}
+        if len(server.peers) > 1 and old - {new}:
             peer_port, election_port = min(old - {new})
             yield Refusal(
                 "zookeeper-ports",

@@ -24,7 +24,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
 
 def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
-    if not any(server_data(cluster, its).commits for its in facts.values()):
+    if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
         yield from _nothing_found(cluster, facts)
         return
     if alone := list(_standalone(cluster, facts)):
@@ -111,16 +111,20 @@ def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]
     A directory with `myid` alone may be that of a server whose first start failed. It counts if an agent has
     registered, which proves that ZooKeeper has had data. A server that serves has them in its memory.
     """
-    was_used = any(each.mesos.agent and each.mesos.agent.started for each in facts.values())
-    found: dict[str, list[str]] = {}
+    was_used = any(of_host.mesos.agent and of_host.mesos.agent.started for of_host in facts.values())
+    hosts_by_directory: dict[str, list[str]] = {}
     for host in cluster.with_role(Role.ZOOKEEPER):
-        its = facts.get(host.name)
-        if not its or not its.zookeeper.started:
+        host_facts = facts.get(host.name)
+        if not host_facts or not host_facts.zookeeper.started:
             continue
-        data = server_data(cluster, its)
-        if not data.holds_data or (was_used and not data.commits and not data.unread and not its.zookeeper.serves):
-            found.setdefault(its.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(host.name)
-    return found
+        data = server_data(cluster, host_facts)
+        if not data.holds_data or (
+            was_used and not data.commits and not data.unread and not host_facts.zookeeper.serves
+        ):
+            hosts_by_directory.setdefault(host_facts.zookeeper.data_dir or cluster.zookeeper.data_dir, []).append(
+                host.name
+            )
+    return hosts_by_directory
 
 
 def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Refusal]:
@@ -155,8 +159,13 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
     """A server that knows no others. Two servers need each other, so the data of the first always count."""
     members = cluster.with_role(Role.ZOOKEEPER)
     for host in members:
-        its = facts.get(host.name)
-        if len(members) > 2 and its and _is_alone(its.zookeeper) and server_data(cluster, its).commits:
+        host_facts = facts.get(host.name)
+        if (
+            len(members) > 2
+            and host_facts
+            and _is_alone(host_facts.zookeeper)
+            and server_data(cluster, host_facts).commits
+        ):
             yield Refusal(
                 "zookeeper-standalone",
                 host.name,
@@ -165,8 +174,8 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
             )
 
 
-def _is_alone(its: ZooKeeperFacts) -> bool:
-    return its.config == "read" and (its.mode == "standalone" or not its.peers)
+def _is_alone(server: ZooKeeperFacts) -> bool:
+    return server.config == "read" and (server.mode == "standalone" or not server.peers)
 
 
 def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
@@ -174,14 +183,15 @@ def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     only connections from servers with a larger id (QuorumCnxManager)."""
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     before = list(unread(cluster, facts))
-    for its in (each.zookeeper for each in facts.values()):
-        old = before[0] if its.pending and before else set(its.peers)
+    for server in (host_facts.zookeeper for host_facts in facts.values()):
+        old = before[0] if server.pending and before else set(server.peers)
         joining = sorted(number for number in members.keys() - old if old and number < max(old))
-        if joining and len(old) > 1 and its.serves and its.version.startswith("3.4."):
+        if joining and len(old) > 1 and server.serves and server.version.startswith("3.4."):
             yield Refusal(
                 "zookeeper-id",
                 members[joining[0]].name,
-                f"ZooKeeper {its.version} would not accept it with the id {joining[0]}: the ensemble has larger ones",
+                f"ZooKeeper {server.version} would not accept it with the id {joining[0]}: "
+                "the ensemble has larger ones",
                 f"set zookeeper_id: {max(old | members.keys()) + 1}",
             )
             return

@@ -25,12 +25,12 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         for host in cluster.with_role(Role.ZOOKEEPER)
         if host.name in facts and facts[host.name].zookeeper.config == "read"
     }
-    with_data = {name: its for name, (_, its) in servers.items() if server_data(cluster, its).commits}
-    votes = Counter(frozenset(its.zookeeper.peers) for its in with_data.values())
-    main = set(max(votes, key=lambda each: (votes[each], len(each)), default=frozenset()))
-    for name, (number, its) in servers.items():
-        own = set(its.zookeeper.peers) or {number}
-        if number not in main or majorities_meet(own, main) or not (its.zookeeper.peers or name in with_data):
+    with_data = {name: of_host for name, (_, of_host) in servers.items() if server_data(cluster, of_host).commits}
+    votes = Counter(frozenset(of_host.zookeeper.peers) for of_host in with_data.values())
+    main = set(max(votes, key=lambda ensemble: (votes[ensemble], len(ensemble)), default=frozenset()))
+    for name, (number, of_host) in servers.items():
+        own = set(of_host.zookeeper.peers) or {number}
+        if number not in main or majorities_meet(own, main) or not (of_host.zookeeper.peers or name in with_data):
             continue
         sure = votes[frozenset(main)] >= majority(len(main))
         yield Refusal(
@@ -38,7 +38,7 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             name,
             f"its zoo.cfg has the servers {_list(own)}, but other hosts have {_list(main)}: it may have had a leader "
             "of its own, and its data could replace the ensemble's",
-            _rejoin(cluster, name, its)
+            _rejoin(cluster, name, of_host)
             if sure
             else "make all ZooKeeper hosts reachable. If no majority has the same zoo.cfg, find out which server has "
             "the cluster's data; stop the others, and move their zoo.cfg and version-2 folders away",

@@ -74,5 +74,5 @@ def _former_address(facts: Facts) -> list[str]:
     return [peer.address for number, peer in server.peers.items() if str(number) == own_id]
 
 
-def _has_data(its: Facts) -> bool:
-    return any(directory.commits for directory in its.zookeeper.directories.values())
+def _has_data(facts: Facts) -> bool:
+    return any(directory.commits for directory in facts.zookeeper.directories.values())

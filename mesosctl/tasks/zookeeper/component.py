@@ -136,16 +136,16 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     statuses = asked(cluster, Role.ZOOKEEPER, hosts)
     if not statuses:
         return None
-    found = members(Role.ZOOKEEPER, statuses)
-    serving, needed = len(found.leaders) + len(found.followers), majority(len(statuses))
-    if len(found.leaders) > 1:
+    election = members(Role.ZOOKEEPER, statuses)
+    serving, needed = len(election.leaders) + len(election.followers), majority(len(statuses))
+    if len(election.leaders) > 1:
         verdict = EnsembleVerdict.SPLIT
-    elif found.leaders and serving >= needed:
-        verdict = EnsembleVerdict.DEGRADED if found.missing else EnsembleVerdict.HEALTHY
+    elif election.leaders and serving >= needed:
+        verdict = EnsembleVerdict.DEGRADED if election.missing else EnsembleVerdict.HEALTHY
     else:
         unasked = sum(status.failure is not None for status in statuses.values())
         # A server that runs and takes no part would have joined a quorum, if it reached one.
-        is_looking = any(_runs(statuses[name]) for name in found.missing) and not serving
+        is_looking = any(_runs(statuses[name]) for name in election.missing) and not serving
         verdict = (
             EnsembleVerdict.NO_QUORUM
             if unasked == 0 or serving + unasked < needed or is_looking
@@ -154,14 +154,14 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:
     return Ensemble(
         verdict=verdict,
         members=len(statuses),
-        leaders=found.leaders,
-        followers=found.followers,
-        missing=found.missing,
+        leaders=election.leaders,
+        followers=election.followers,
+        missing=election.missing,
     )
 
 
 def _runs(status: HostStatus) -> bool:
-    return any(each.name == "zookeeper" and each.state == "active" for each in status.services)
+    return any(unit.name == "zookeeper" and unit.state == "active" for unit in status.services)
 
 
 def _folders(cluster: Cluster) -> Folders:
@@ -171,8 +171,8 @@ def _folders(cluster: Cluster) -> Folders:
 
 
 def _folders_in_use(facts: Facts) -> Folders:
-    found = facts.zookeeper
-    return Folders(data=tuple(filter(None, (found.data_dir, found.log_dir)))) if found.ours else Folders()
+    server = facts.zookeeper
+    return Folders(data=tuple(filter(None, (server.data_dir, server.log_dir)))) if server.ours else Folders()
 
 
 def _leftovers(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -74,32 +74,32 @@ def _turns(servers: Mapping[int, str], goal: Mapping[int, str], reached: Collect
 
 def _present(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, str]]:
     """The ensembles that servers belong to, as addresses by id. There are two after an interrupted change."""
-    if not any(server_data(cluster, its).commits for its in facts.values()):
+    if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
         return []
-    found: list[dict[int, str]] = []
-    for name, its in facts.items():
-        host, peers = cluster.host(name), its.zookeeper.peers
-        if its.zookeeper.config == "read" and its.zookeeper.mode == "standalone" and host.zookeeper_id:
-            found.append({host.zookeeper_id: bracketed(host.address)})
-        elif peers and (its.zookeeper.serves or host.has(Role.ZOOKEEPER)):
-            found.append({number: peer.address for number, peer in peers.items()})
+    present: list[dict[int, str]] = []
+    for name, host_facts in facts.items():
+        host, peers = cluster.host(name), host_facts.zookeeper.peers
+        if host_facts.zookeeper.config == "read" and host_facts.zookeeper.mode == "standalone" and host.zookeeper_id:
+            present.append({host.zookeeper_id: bracketed(host.address)})
+        elif peers and (host_facts.zookeeper.serves or host.has(Role.ZOOKEEPER)):
+            present.append({number: peer.address for number, peer in peers.items()})
     for numbers in unread(cluster, facts):
-        if larger := next((ensemble for ensemble in found if numbers <= ensemble.keys()), None):
-            found.append({number: larger[number] for number in numbers})
-    return found
+        if larger := next((ensemble for ensemble in present if numbers <= ensemble.keys()), None):
+            present.append({number: larger[number] for number in numbers})
+    return present
 
 
 def with_members(cluster: Cluster, members: Mapping[int, str]) -> Cluster:
     """The cluster with these servers, as host names by id; one without a name is no longer in the inventory."""
     ids = {name: number for number, name in members.items()}
 
-    def host(each: Host) -> Host:
-        others = each.roles - {Role.ZOOKEEPER}
-        if each.name not in ids:
-            return replace(each, roles=others, zookeeper_id=None)
-        return replace(each, roles=others | {Role.ZOOKEEPER}, zookeeper_id=ids[each.name])
+    def as_member(host: Host) -> Host:
+        others = host.roles - {Role.ZOOKEEPER}
+        if host.name not in ids:
+            return replace(host, roles=others, zookeeper_id=None)
+        return replace(host, roles=others | {Role.ZOOKEEPER}, zookeeper_id=ids[host.name])
 
-    return replace(cluster, hosts=tuple(host(each) for each in cluster.hosts))
+    return replace(cluster, hosts=tuple(map(as_member, cluster.hosts)))
 
 
 def majorities_meet(old: set[int], new: set[int]) -> bool:
@@ -121,11 +121,11 @@ def unread(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[set[int]]:
     ids = {host.zookeeper_id for host in without_data}
     # In a change of several steps, hosts that join later do not have the role yet.
     addresses = {bracketed(host.address) for host in without_data}
-    for its in members.values():
-        if its and its.zookeeper.pending:
-            peers = its.zookeeper.peers.items()
-            if found := {number for number, peer in peers if number not in ids and peer.address not in addresses}:
-                yield found
+    for host_facts in members.values():
+        if host_facts and host_facts.zookeeper.pending:
+            peers = host_facts.zookeeper.peers.items()
+            if numbers := {number for number, peer in peers if number not in ids and peer.address not in addresses}:
+                yield numbers
 
 
 def _is_empty(cluster: Cluster, facts: Facts) -> bool:
@@ -139,20 +139,20 @@ def ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> list[dict[int, Pe
     Hosts that left the ensemble count only if no present member has a configuration.
     """
     members = {host.name for host in cluster.with_role(Role.ZOOKEEPER)}
-    found: list[dict[int, Peer]] = []
+    configured: list[dict[int, Peer]] = []
     for chosen in (members, facts.keys() - members):
         for name in sorted(chosen & facts.keys()):
             ensemble = facts[name].zookeeper.peers
-            if ensemble and ensemble not in found:
-                found.append(ensemble)
-        if found:
+            if ensemble and ensemble not in configured:
+                configured.append(ensemble)
+        if configured:
             break
-    return found
+    return configured
 
 
 def server_data(cluster: Cluster, facts: Facts) -> DataDirectory:
     """The data of the present server, or those in the directory where one would start."""
-    its = facts.zookeeper
-    data = its.directory(its.data_dir or cluster.zookeeper.data_dir)
-    log = its.directory(its.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
+    server = facts.zookeeper
+    data = server.directory(server.data_dir or cluster.zookeeper.data_dir)
+    log = server.directory(server.log_dir or cluster.zookeeper.data_log_dir or cluster.zookeeper.data_dir)
     return log if log.commits else data

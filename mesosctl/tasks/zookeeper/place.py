@@ -34,12 +34,15 @@ def declared(cluster: Cluster) -> dict[str, str]:
 
 def present(cluster: Cluster, facts: Facts) -> dict[str, str] | None:
     """The present place of a host's server, in the same form; None if it has no data yet, or does not have to move."""
-    its = facts.zookeeper
-    if its.config != "read" or not has_data(its):
+    server = facts.zookeeper
+    if server.config != "read" or not has_data(server):
         return None
-    found = {"dataDir": its.data_dir, **({"dataLogDir": its.log_dir} if its.log_dir != its.data_dir else {})}
-    found |= {key: its.settings[key] for key in ("clientPort", "clientPortAddress") if key in its.settings}
-    return None if _compared(found) == _compared(declared(cluster)) and _keeps_owner(cluster, facts) else found
+    settings = {
+        "dataDir": server.data_dir,
+        **({"dataLogDir": server.log_dir} if server.log_dir != server.data_dir else {}),
+    }
+    settings |= {key: server.settings[key] for key in ("clientPort", "clientPortAddress") if key in server.settings}
+    return None if _compared(settings) == _compared(declared(cluster)) and _keeps_owner(cluster, facts) else settings
 
 
 def _compared(place: dict[str, str]) -> dict[str, str]:
@@ -50,28 +53,28 @@ def _keeps_owner(cluster: Cluster, facts: Facts) -> bool:
     return owner(facts) in ("", cluster.zookeeper.user)
 
 
-def has_data(its: ZooKeeperFacts) -> bool:
+def has_data(server: ZooKeeperFacts) -> bool:
     """Whether the present server has run."""
-    data, log = its.directory(its.data_dir), its.directory(its.log_dir)
+    data, log = server.directory(server.data_dir), server.directory(server.log_dir)
     return data.snapshots or log.logs
 
 
 def owner(facts: Facts) -> str:
     """The user that owns the data of the present server, "" if there are none."""
-    its = facts.zookeeper
-    return its.directory(its.data_dir).owner.partition(":")[0] if has_data(its) else ""
+    server = facts.zookeeper
+    return server.directory(server.data_dir).owner.partition(":")[0] if has_data(server) else ""
 
 
 def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
     """The move of a host's server, done while it is stopped; None if there is nothing to do."""
-    its, zookeeper = facts.zookeeper, cluster.zookeeper
-    found = present(cluster, facts)
-    if found is None and not its.moved:
+    server, zookeeper = facts.zookeeper, cluster.zookeeper
+    current = present(cluster, facts)
+    if current is None and not server.moved:
         return None
     head = {
         "conf": CONF,
-        "from_data": its.data_dir,
-        "from_log": its.log_dir,
+        "from_data": server.data_dir,
+        "from_log": server.log_dir,
         "to_data": zookeeper.data_dir,
         "to_log": zookeeper.data_log_dir or zookeeper.data_dir,
         "logs": zookeeper.log_dir,
@@ -84,15 +87,15 @@ def move(cluster: Cluster, host: Host, facts: Facts) -> Command | None:
     }
     script = "".join(f"{name}={sh(value)}\n" for name, value in head.items()) + _script()
     return Command(
-        name=_title(cluster, facts, found), check=f"{script}zk_moved", apply=f"{script}zk_move", notify=("zookeeper",)
+        name=_title(cluster, facts, current), check=f"{script}zk_moved", apply=f"{script}zk_move", notify=("zookeeper",)
     )
 
 
-def _title(cluster: Cluster, facts: Facts, found: dict[str, str] | None) -> str:
+def _title(cluster: Cluster, facts: Facts, current: dict[str, str] | None) -> str:
     """The title of the move, as `plan` shows it."""
-    if found is None:
+    if current is None:
         return "end of an interrupted move of ZooKeeper's data"
-    old, new = _compared(found), _compared(declared(cluster))
+    old, new = _compared(current), _compared(declared(cluster))
     if old["dataLogDir"] == old["dataDir"] and new["dataLogDir"] == new["dataDir"]:
         del old["dataLogDir"], new["dataLogDir"]
     words = {"dataDir": "data", "dataLogDir": "transaction log", "clientPort": "port", "clientPortAddress": "address"}

@@ -120,9 +120,11 @@ def as_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     if is_declared(cluster) and old_version(cluster, facts):
         cluster = replace(cluster, zookeeper=replace(cluster.zookeeper, tls=False))
     servers = [
-        its.zookeeper for name, its in facts.items() if its.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
+        of_host.zookeeper
+        for name, of_host in facts.items()
+        if of_host.zookeeper.ours or cluster.host(name).has(Role.ZOOKEEPER)
     ]
-    counted = [its for its in servers if its.serves] or [its for its in servers if its.ours]
+    counted = [server for server in servers if server.serves] or [server for server in servers if server.ours]
     # After an interruption they differ by one phase, and either one suits all.
     return in_phase(cluster, TlsPhase(median_low(map(configured, counted)))) if counted else cluster
 
@@ -134,10 +136,10 @@ def phases(cluster: Cluster, facts: Mapping[str, Facts]) -> list[TlsPhase]:
         return []
     members = cluster.with_role(Role.ZOOKEEPER)
     servers = [facts[host.name].zookeeper for host in members if host.name in facts]
-    if len(members) == 1 or (len(servers) == len(members) and not any(its.serves for its in servers)):
+    if len(members) == 1 or (len(servers) == len(members) and not any(server.serves for server in servers)):
         return [goal]
     step = 1 if goal > present else -1
-    is_reached = all(configured(its) is present and not its.pending for its in servers)
+    is_reached = all(configured(server) is present and not server.pending for server in servers)
     return [TlsPhase(number) for number in range(present + step if is_reached else present, goal + step, step)]
 
 
@@ -145,8 +147,8 @@ def configured(server: ZooKeeperFacts) -> TlsPhase:
     """The phase in a server's zoo.cfg. TLS that mesosctl did not set up does not count."""
     if server.settings.get("ssl.quorum.keyStore.location") != KEYSTORE or KEYSTORE not in server.records:
         return TlsPhase.OFF
-    found = (phase for phase, lines in _SWITCHES.items() if lines.items() <= server.settings.items())
-    return next(found, TlsPhase.OFF)
+    matching = (phase for phase, lines in _SWITCHES.items() if lines.items() <= server.settings.items())
+    return next(matching, TlsPhase.OFF)
 
 
 def _goal(cluster: Cluster) -> TlsPhase:
