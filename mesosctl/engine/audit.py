@@ -48,7 +48,12 @@ def begin(cluster: Cluster, report: Report, mask: Callable[[str], str]) -> None:
 
 def end(cluster: Cluster, report: Report, mask: Callable[[str], str], error: BaseException | None) -> None:
     """Record how a run ended. `error` is the exception that stopped it, or None."""
-    result = "interrupted" if report.interrupted else "failed" if error or report.failed else "ok"
+    if report.interrupted:
+        result = "interrupted"
+    elif error or report.failed:
+        result = "failed"
+    else:
+        result = "ok"
     _append(
         cluster,
         {

@@ -86,7 +86,7 @@ def diagnose(
     """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
     now = now or datetime.now(UTC)
     disasters = [
-        Cause(disaster.id, disaster.what, disaster.hosts, disaster.evidence, disaster.fix)
+        Cause(id=disaster.id, what=disaster.what, hosts=disaster.hosts, evidence=disaster.evidence, fix=disaster.fix)
         for disaster in status.disasters
     ]
     lost, checks = disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
@@ -145,7 +145,9 @@ def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     for directory, names in zookeeper_members.emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
         fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
-        yield Cause("zookeeper-data", "ZooKeeper has lost its data", tuple(names), evidence, fix)
+        yield Cause(
+            id="zookeeper-data", what="ZooKeeper has lost its data", hosts=tuple(names), evidence=evidence, fix=fix
+        )
 
 
 def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
@@ -154,7 +156,13 @@ def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
     titles |= {"node-ports": "blocked connections", "cgroups": "no control groups", "names": "names do not resolve"}
     titles |= {"proxy": "the proxy refuses the login"}
     for finding in sorted(errors, key=lambda finding: CHECKS.index(finding.check)):
-        yield Cause(finding.check, titles[finding.check], (finding.host,), finding.message, finding.fix)
+        yield Cause(
+            id=finding.check,
+            what=titles[finding.check],
+            hosts=(finding.host,),
+            evidence=finding.message,
+            fix=finding.fix,
+        )
 
 
 def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) -> Iterator[Cause]:
@@ -171,7 +179,7 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
             if "Incompatible agent info" in problem.message:
                 what = "agent refuses its configuration"
                 fix = f"`{BOOTSTRAP}`, with the attributes, resources and port that it had before in the inventory"
-            yield Cause(problem.cause, what, (host.host,), problem.message, fix)
+            yield Cause(id=problem.cause, what=what, hosts=(host.host,), evidence=problem.message, fix=fix)
 
 
 def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
@@ -196,11 +204,11 @@ def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Cause]:
             yield cause
     if cluster.moving:
         evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
-        yield Cause("moving", "not completely secured", (), evidence, "mesosctl secure")
+        yield Cause(id="moving", what="not completely secured", hosts=(), evidence=evidence, fix="mesosctl secure")
     if stored and stored.rotating:
         evidence = "passwords that are being replaced are still accepted"
         command = "mesosctl recover secrets" if stored.is_recovering else "mesosctl secure --rotate"
-        yield Cause("rotation", "unfinished rotation", (), evidence, command)
+        yield Cause(id="rotation", what="unfinished rotation", hosts=(), evidence=evidence, fix=command)
 
 
 def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:
@@ -213,7 +221,7 @@ def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Cause
     try:
         end = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError as error:
-        yield Cause("certificate", "invalid certificate", (host,), str(error), fix)
+        yield Cause(id="certificate", what="invalid certificate", hosts=(host,), evidence=str(error), fix=fix)
         return
     if cause := _ending(end, host, fix, now):
         yield cause
@@ -223,7 +231,7 @@ def _ending(end: datetime, host: str, fix: str, now: datetime) -> Cause | None:
     if end - now > EXPIRES_SOON:
         return None
     what = "expired certificate" if end <= now else "certificate expires soon"
-    return Cause("certificate", what, (host,), f"valid until {end:%Y-%m-%d}", fix)
+    return Cause(id="certificate", what=what, hosts=(host,), evidence=f"valid until {end:%Y-%m-%d}", fix=fix)
 
 
 def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
@@ -233,10 +241,18 @@ def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     for name, host_facts in facts.items():
         peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
-            yield Cause("ensemble", "split from the ensemble", (name,), split[name].what, split[name].fix)
+            yield Cause(
+                id="ensemble",
+                what="split from the ensemble",
+                hosts=(name,),
+                evidence=split[name].what,
+                fix=split[name].fix,
+            )
         elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:
             evidence = f"zoo.cfg has the servers {_list(peers)}, the inventory {_list(ensemble)}"
-            yield Cause("ensemble", "configured for another ensemble", (name,), evidence, BOOTSTRAP)
+            yield Cause(
+                id="ensemble", what="configured for another ensemble", hosts=(name,), evidence=evidence, fix=BOOTSTRAP
+            )
 
 
 def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
@@ -260,13 +276,19 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
                 fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
                 if not most_agree:
                     fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
-                yield Cause("zk-path", what, (name,), f"{role} uses {path}, the inventory declares {declared}", fix)
+                yield Cause(
+                    id="zk-path",
+                    what=what,
+                    hosts=(name,),
+                    evidence=f"{role} uses {path}, the inventory declares {declared}",
+                    fix=fix,
+                )
     known = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in configured(role).items():
             if program.masters_path not in known:
                 evidence = f"{role} looks for the masters at {program.masters_path}, not at {cluster.mesos.zk_path}"
-                yield Cause("zk-path", what, (name,), evidence, BOOTSTRAP)
+                yield Cause(id="zk-path", what=what, hosts=(name,), evidence=evidence, fix=BOOTSTRAP)
 
 
 def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
@@ -278,7 +300,9 @@ def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
         standing = host.standings.get(Role.AGENT)
         if standing and not standing.columns[0] and host.host not in explained:
             evidence = f"it is running, but the leading master on {masters.leaders[0]} does not list it"
-            yield Cause("unregistered", "agent is not registered", (host.host,), evidence, "")
+            yield Cause(
+                id="unregistered", what="agent is not registered", hosts=(host.host,), evidence=evidence, fix=""
+            )
 
 
 def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
@@ -288,15 +312,31 @@ def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
             continue
         for service in host.services:
             if service.state == "missing":
-                yield Cause("not-installed", f"{service.name} is not installed", (host.host,), "", BOOTSTRAP)
+                yield Cause(
+                    id="not-installed",
+                    what=f"{service.name} is not installed",
+                    hosts=(host.host,),
+                    evidence="",
+                    fix=BOOTSTRAP,
+                )
             elif service.state != "active":
                 evidence = f"it is {service.state}"
                 yield Cause(
-                    "stopped", f"{service.name} is not running", (host.host,), evidence, "mesosctl start-cluster"
+                    id="stopped",
+                    what=f"{service.name} is not running",
+                    hosts=(host.host,),
+                    evidence=evidence,
+                    fix="mesosctl start-cluster",
                 )
             elif not service.enabled:
                 evidence = "it would not start after a reboot"
-                yield Cause("disabled", f"{service.name} is disabled", (host.host,), evidence, BOOTSTRAP)
+                yield Cause(
+                    id="disabled",
+                    what=f"{service.name} is disabled",
+                    hosts=(host.host,),
+                    evidence=evidence,
+                    fix=BOOTSTRAP,
+                )
 
 
 def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
@@ -346,7 +386,7 @@ def _orphans(status: ClusterStatus) -> Iterator[Cause]:
                 "start the framework again. Or end its tasks: for a Marathon that lost its state with `mesosctl "
                 f"recover without-backup --end-tasks`, for another framework with a POST to {address}/teardown"
             )
-            yield Cause("no-owner", "tasks without an owner", (host.host,), evidence, fix)
+            yield Cause(id="no-owner", what="tasks without an owner", hosts=(host.host,), evidence=evidence, fix=fix)
 
 
 def _merged(cluster: Cluster, causes: Iterable[Cause]) -> list[Cause]:
@@ -357,7 +397,13 @@ def _merged(cluster: Cluster, causes: Iterable[Cause]) -> list[Cause]:
         hosts += [host for host in cause.hosts if host not in hosts]
     order = {host.name: place for place, host in enumerate(cluster.hosts)}
     return [
-        Cause(id, what, tuple(sorted(hosts, key=lambda name: order.get(name, -1))), evidence, fix)
+        Cause(
+            id=id,
+            what=what,
+            hosts=tuple(sorted(hosts, key=lambda name: order.get(name, -1))),
+            evidence=evidence,
+            fix=fix,
+        )
         for (id, what, evidence, fix), hosts in hosts_by_cause.items()
     ]
 

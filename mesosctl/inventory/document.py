@@ -152,7 +152,8 @@ class Document:
             replacement = list(change(item))
             if replacement == [item]:
                 continue
-            written = [self._text[start:end] if new == item else new if is_text else flow(new) for new in replacement]
+            as_yaml = str if is_text else flow
+            written = [self._text[start:end] if new == item else as_yaml(new) for new in replacement]
             splices.append(self._replaced(start, end, written, is_text=is_text))
         return splices
 

@@ -379,9 +379,12 @@ class ResourceValue(Kind):
             return text
         if re.fullmatch(r"\{[^{},;]+(,[^{},;]+)*\}", text) and name not in (*_SCALARS, "ports"):
             return text
-        ranges = 'ranges such as "[31000-32000]"'
-        expected = "a number" if name in _SCALARS else ranges if name == "ports" else self.expected
-        return reader.error(node.mark, f"`{path[-1]}` is not {expected}")
+        return reader.error(node.mark, f"`{path[-1]}` is not {self._expected_of(name)}")
+
+    def _expected_of(self, name: str) -> str:
+        if name in _SCALARS:
+            return "a number"
+        return 'ranges such as "[31000-32000]"' if name == "ports" else self.expected
 
     def _text(self, node: nodes.Node) -> str | None:
         if isinstance(node, nodes.Scalar):

@@ -112,7 +112,11 @@ def notices(
         when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
         hosts = tuple(host for host in ends if host in expired or not expired)
         message = f"{subject} {when} on {first:%Y-%m-%d}"
-        result.append(ExpiryNotice(kind, hosts, bool(expired), message, _fix(cluster, kind, expired)))
+        result.append(
+            ExpiryNotice(
+                kind=kind, hosts=hosts, expired=bool(expired), message=message, fix=_fix(cluster, kind, expired)
+            )
+        )
     return result
 
 

@@ -187,7 +187,14 @@ def _prometheus(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         Command(name="valid configuration of Prometheus", check=f"[ ! -x {promtool} ] || {check}", apply=check),
         unit_file(
             PROMETHEUS,
-            PrometheusUnit(cluster.name, program, settings.port, settings.data_dir, settings.retention, web=web),
+            PrometheusUnit(
+                cluster=cluster.name,
+                program=program,
+                port=settings.port,
+                folder=settings.data_dir,
+                days=settings.retention,
+                web=web,
+            ),
         ),
         # start-cluster starts it after its targets, which would otherwise be missing at first.
         replace(ready_service(PROMETHEUS, ask_prometheus(cluster, "/-/ready"), 200, facts), start=False),

@@ -57,7 +57,12 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             path = ("mesos", "master", "port")
             return (
                 Port(
-                    cluster.mesos.master.port, "the master", path, "mesos-master", _MESOS | _MONITORING, for_users=True
+                    cluster.mesos.master.port,
+                    "the master",
+                    path=path,
+                    program="mesos-master",
+                    callers=_MESOS | _MONITORING,
+                    for_users=True,
                 ),
             )
         case Role.AGENT:
@@ -66,9 +71,9 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
                 Port(
                     cluster.mesos.agent.port,
                     "the agent",
-                    path,
-                    "mesos-agent",
-                    _MONITORING | {Role.MASTER},
+                    path=path,
+                    program="mesos-agent",
+                    callers=_MONITORING | {Role.MASTER},
                     for_users=True,
                 ),
             )
@@ -77,7 +82,9 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             key = ("port",) if number == cluster.marathon.port else ("flags", "https_port")
             callers = _MONITORING | {Role.MARATHON, Role.INGRESS}  # followers forward requests to the leader
             callers |= {Role.AGENT} if cluster.with_role(Role.NAMES) else set()
-            return (Port(number, "Marathon", ("marathon", *key), "marathon", callers, for_users=True),)
+            return (
+                Port(number, "Marathon", path=("marathon", *key), program="marathon", callers=callers, for_users=True),
+            )
         case Role.INGRESS:
             ingress = cluster.settings(Ingress)
             return (
@@ -92,19 +99,27 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
 
 def _monitoring(cluster: Cluster) -> Iterator[Port]:
     settings = cluster.settings(Monitoring)
-    yield Port(settings.port, "Prometheus", ("monitoring", "port"), "mesos-prometheus", _MONITORING)
+    yield Port(
+        settings.port, "Prometheus", path=("monitoring", "port"), program="mesos-prometheus", callers=_MONITORING
+    )
     if not settings.alerts.has_receivers:
         return
     path, program = ("monitoring", "alerts"), "mesos-alertmanager"
     peers = _MONITORING if cluster.hardening.protect_monitoring and cluster.secure else frozenset()
-    yield Port(settings.alerts.port, "Alertmanager", (*path, "port"), program, peers)
+    yield Port(settings.alerts.port, "Alertmanager", path=(*path, "port"), program=program, callers=peers)
     if peers and len(cluster.with_role(Role.MONITORING)) > 1:
-        yield Port(settings.alerts.gossip_port, "Alertmanager's peers", (*path, "gossip_port"), program, peers)
+        yield Port(
+            settings.alerts.gossip_port,
+            "Alertmanager's peers",
+            path=(*path, "gossip_port"),
+            program=program,
+            callers=peers,
+        )
 
 
 def _zookeeper(cluster: Cluster) -> Iterator[Port]:
     def port(number: int, what: str, *key: str, callers: frozenset[Role] = frozenset()) -> Port:
-        return Port(number, what, ("zookeeper", *key), "zookeeper", callers)
+        return Port(number, what, path=("zookeeper", *key), program="zookeeper", callers=callers)
 
     zookeeper, peers = cluster.zookeeper, frozenset({Role.ZOOKEEPER})
     yield port(zookeeper.client_port, "ZooKeeper's clients", "client_port", callers=_MESOS)
@@ -130,12 +145,12 @@ def is_port(text: str) -> bool:
 
 def listening(cluster: Cluster, host: Host) -> Iterator[Port]:
     """The ports on which a host will listen, including sshd's, which the guide's start scripts use between nodes."""
-    yield Port(host.ssh.port, "sshd", ("ssh", "port"), "sshd", frozenset({Role.MASTER}))
+    yield Port(host.ssh.port, "sshd", path=("ssh", "port"), program="sshd", callers=frozenset({Role.MASTER}))
     for role in filter(host.has, Role):
         yield from of_role(cluster, role)
     if cluster.with_role(Role.MONITORING):
         number, path = cluster.settings(Monitoring).node_port, ("monitoring", "node_port")
-        yield Port(number, "the node exporter", path, "mesos-node-exporter", _MONITORING)
+        yield Port(number, "the node exporter", path=path, program="mesos-node-exporter", callers=_MONITORING)
 
 
 def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
@@ -146,7 +161,7 @@ def of_tasks(cluster: Cluster, host: Host) -> Iterator[Port]:
     offered = [value for name, value in resources.items() if name.partition("(")[0] == "ports"] or [TASK_PORTS]
     path, callers = ("mesos", "agent", "resources", "ports"), frozenset({Role.MARATHON, Role.INGRESS})
     for first, last in re.findall(r"(\d+) *- *(\d+)", " ".join(offered)):
-        yield Port(int(first), "the tasks", path, "", callers, for_users=True, last=int(last))
+        yield Port(int(first), "the tasks", path=path, program="", callers=callers, for_users=True, last=int(last))
 
 
 def of_apps(cluster: Cluster, host: Host) -> Iterator[Port]:

@@ -84,11 +84,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     secret = {*MARATHON_SECRETS, *(("master", "zk") if cluster.zookeeper.credentials else ())}
     hidden = variables | {f"MARATHON_{flag.upper()}": flags.pop(flag) for flag in tuple(flags) if flag in secret}
     start = Start(
-        cluster.marathon.home,
-        cluster.marathon.native_library or f"{cluster.mesos.prefix}/lib/libmesos.so",
-        secrets if hidden else "",
-        tuple(flags.items()),
-        not runs_bundled(cluster, host, facts),
+        home=cluster.marathon.home,
+        native_library=cluster.marathon.native_library or f"{cluster.mesos.prefix}/lib/libmesos.so",
+        secrets=secrets if hidden else "",
+        flags=tuple(flags.items()),
+        apache=not runs_bundled(cluster, host, facts),
     )
     desired: list[Resource] = [
         File(path=script, content=render(f"{TEMPLATES}/bin/start-marathon", start), mode="0755", notify=(NAME,)),

@@ -66,7 +66,14 @@ def gossip_identity(cluster: Cluster) -> str:
     key = Ed25519PrivateKey.from_private_bytes(hashlib.sha256(seed.encode()).digest())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, GOSSIP_NAME)])
     certificate = (
-        x509.CertificateBuilder(name, name, key.public_key(), 1, datetime(2000, 1, 1), datetime(9999, 12, 31))
+        x509.CertificateBuilder(
+            issuer_name=name,
+            subject_name=name,
+            public_key=key.public_key(),
+            serial_number=1,
+            not_valid_before=datetime(2000, 1, 1),
+            not_valid_after=datetime(9999, 12, 31),
+        )
         .add_extension(x509.SubjectAlternativeName([x509.DNSName(GOSSIP_NAME)]), critical=False)
         .sign(key, None)
     )

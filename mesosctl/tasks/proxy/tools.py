@@ -291,7 +291,14 @@ def _maven_proxies(cluster: Cluster) -> str:
     proxy = cluster.proxy
     addresses = {"http": proxy.http, "https": proxy.https}
     proxies = tuple(
-        MavenProxy(protocol, url.host, url.port, proxy.username or "", password(proxy), no_proxy.for_java(cluster))
+        MavenProxy(
+            protocol=protocol,
+            host=url.host,
+            port=url.port,
+            username=proxy.username or "",
+            password=password(proxy),
+            non_proxy_hosts=no_proxy.for_java(cluster),
+        )
         for protocol, url in addresses.items()
         if url
     )

@@ -64,14 +64,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     zookeeper = cluster.zookeeper
     folders = (zookeeper.data_dir, zookeeper.data_log_dir or zookeeper.data_dir, zookeeper.log_dir)
     process = ProcessSettings(
-        cluster.name,
-        zookeeper.user,
-        zookeeper.heap,
-        zookeeper.log_dir,
-        class_path(cluster, facts),
-        LAUNCHER,
-        cluster.limits.nofile,
-        tuple(dict.fromkeys(folders)),
+        cluster=cluster.name,
+        user=zookeeper.user,
+        heap=zookeeper.heap,
+        log_dir=zookeeper.log_dir,
+        class_path=class_path(cluster, facts),
+        launcher=LAUNCHER,
+        nofile=cluster.limits.nofile,
+        directories=tuple(dict.fromkeys(folders)),
     )
 
     def file(path: str, content: str, mode: str = "0644") -> File:
