@@ -29,6 +29,6 @@
         path: "{{ lookup('ansible.builtin.env', 'MESOSCTL_INVENTORY') }}"
         block: |
           proxy:
-            http: http://192.0.2.1:3128
-            https: http://192.0.2.1:3128
+            http: http://127.0.0.9:3128
+            https: http://127.0.0.9:3128
             tools: {packages: false}
