@@ -28,8 +28,8 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             yield Refusal(
                 "zookeeper-package",
                 host.name,
-                f"no ZooKeeper package exists for {system.os_id or 'this system'}, and release {package.PINNED_VERSION} "
-                "would replace the server that was set up here",
+                f"no ZooKeeper package exists for {system.os_id or 'this system'}, and release "
+                f"{package.PINNED_VERSION} would replace the server that was set up here",
                 "set zookeeper.tarball to the release that it runs, with location and sha256",
                 may_be_accepted=True,
             )
