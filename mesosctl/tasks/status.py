@@ -107,7 +107,7 @@ class Probe:
     read: Callable[[PrintedValues], Standing]
     judge: Callable[[Cluster, Sequence[HostStatus]], Health | None] = lambda cluster, hosts: None
     """Returns None if some hosts of the component did not respond."""
-    is_symptom: Callable[[Any, Mapping[str, Health]], bool] = lambda health, healths: False
+    is_symptom: Callable[[Any, Mapping[str, Health | None]], bool] = lambda health, healths: False
     """Whether a bad `Health` only follows from that of another component, so that `doctor` does not name it."""
     fix: Callable[[Any], str] = lambda health: ""
     """What `doctor` advises for a bad `Health`; "" to read the log and restart the service."""

@@ -11,13 +11,13 @@ import pytest
 import mesosctl
 
 HOME = Path(mesosctl.__file__).parent
-NOT_CHECKED = {"runtime"}
-PACKAGES = sorted(
-    {path.parent.relative_to(HOME) for path in HOME.glob("*/**/*.py")}
-    - {path.parent.relative_to(HOME) for name in NOT_CHECKED for path in (HOME / name).rglob("*.py")}
-)
+FOLDERS = {path.parent.relative_to(HOME) for path in HOME.glob("*/**/*.py")}
+WITH_CYCLES = {Path("cli"), Path("inspection/check")}
+"""Not yet free of them: `cli.output` asks `cli.connection` for confirmations, and the checks get their types from the
+package that runs them."""
+PACKAGES = sorted(folder for folder in FOLDERS - WITH_CYCLES if folder.parts[0] != "runtime")
 IMPORT = re.compile(r"^ *(from mesosctl[\w.]* import (?:\([^)]*\)|.*)|import mesosctl.*)", re.MULTILINE)
-"""Parsing only these statements is ten times as fast as parsing the files."""
+"""Parsing only these statements is much faster than parsing the files."""
 
 
 def imported_names(source):

@@ -134,7 +134,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Resolvers | None:
     )
 
 
-def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health]) -> bool:
+def _is_symptom(resolvers: Resolvers, healths: Mapping[str, Health | None]) -> bool:
     marathons = healths.get("marathon")
     return marathons is not None and not marathons.healthy and resolvers.only_lacks_marathon
 

@@ -131,7 +131,12 @@ def test_a_login_is_on_its_host_and_known_to_marathon_and_no_user_can_take_it(co
 def test_a_host_that_loses_all_roles_loses_the_service_and_its_unit(component, cluster):
     before = resources(tasks.COMPONENT_NAMES, cluster, cluster.hosts[0])
     paths = frozenset(resource.path for resource in before if isinstance(resource, File | Directory))
-    facts = replace(FACTS, enabled=frozenset({component.service}), ownership=replace(FACTS.ownership, paths=paths))
+    facts = replace(
+        FACTS,
+        enabled=frozenset({component.service}),
+        ownership=replace(FACTS.ownership, paths=paths),
+        zookeeper=replace(FACTS.zookeeper, ours=True),
+    )
     host = replace(cluster.hosts[0], roles=frozenset())
     removal = resources(component.removed_by, cluster, host, facts)
     assert component.service in [resource.name for resource in removal if isinstance(resource, ServiceRemoved)]
