@@ -64,7 +64,7 @@ def files(cluster: Cluster, host: Host) -> dict[str, str]:
         if cluster.mesos.tls and cluster.mesos.tls.ca:
             contents["ca.pem"] = cluster.mesos.tls.ca
         if cluster.vault and cluster.vault.revoked and logins.are_used(cluster):
-            contents[REVOKED] = "".join(f"{each}\n" for gone in cluster.vault.revoked for each in gone.certificates)
+            contents[REVOKED] = "".join(f"{entry}\n" for gone in cluster.vault.revoked for entry in gone.certificates)
     return contents
 
 
