@@ -15,22 +15,24 @@ import socket
 import subprocess
 import sys
 import tempfile
-import time
 import urllib.error
 import urllib.request
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from contextlib import AbstractContextManager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from mesosctl import dev_docker
+from mesosctl.atomic_files import write_atomically
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model.state import ClusterState, state_home
+from mesosctl.polling import wait_until
 from mesosctl.private_files import state_folder, write_private
 
 READY_SECONDS = 60.0
 END_SECONDS = 30.0
 """Time for the agent to end its tasks, and for each program to exit."""
+POLL_SECONDS = 0.05
 ADDRESS = "127.0.0.1"
 SECRET_KEYS = "secret-keys"
 EXECUTOR_KEY = "executor.key"
@@ -108,9 +110,7 @@ def start(*, keep: bool) -> DevCluster:
             made[program] = _spawn(program, arguments, folder)
         started = {program: _started(process) for program, process in made.items()}
         cluster = DevCluster(made, started, urls, str(folder), keep, docker, docker_socket)
-        temporary = _file().with_suffix(".new")
-        temporary.write_text(json.dumps(asdict(cluster)), encoding="utf-8")
-        temporary.replace(_file())
+        write_atomically(_file(), json.dumps(asdict(cluster)), sync=False)
         _wait_until_ready(cluster)
     except BaseException as error:
         for process in made.values():
@@ -151,10 +151,10 @@ def _end(cluster: DevCluster, program: str, number: int) -> bool:
     if not cluster.alive(program):
         return False
     _signal(cluster.processes[program], number)
-    if _until(lambda: not cluster.alive(program), END_SECONDS):
+    if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
         return True
     _signal(cluster.processes[program], signal.SIGKILL)
-    _until(lambda: not cluster.alive(program), END_SECONDS)
+    wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS)
     return False
 
 
@@ -166,7 +166,7 @@ def _end_tasks(cluster: DevCluster) -> None:
     ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
     arguments = _arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
     process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
-    if not _until(lambda: not _started(process), END_SECONDS):
+    if not wait_until(lambda: not _started(process), timeout=END_SECONDS, interval=POLL_SECONDS):
         _signal(process, signal.SIGKILL)
 
 
@@ -239,7 +239,7 @@ def _wait_until_ready(cluster: DevCluster) -> None:
         metrics = _get(f"{cluster.urls['master']}/metrics/snapshot")
         return bool(metrics.get("master/slaves_active") and metrics.get("master/frameworks_active"))
 
-    if not _until(ready, READY_SECONDS):
+    if not wait_until(ready, timeout=READY_SECONDS, interval=POLL_SECONDS):
         raise MesosctlError(f"not ready after {READY_SECONDS:.0f} seconds", fix=f"look at the logs in {cluster.folder}")
 
 
@@ -250,15 +250,6 @@ def _get(url: str) -> Mapping[str, object]:
             return found
     except (OSError, ValueError, urllib.error.URLError):
         return {}
-
-
-def _until(condition: Callable[[], bool], seconds: float) -> bool:
-    end = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > end:
-            return False
-        time.sleep(0.05)
-    return True
 
 
 def _ports() -> dict[str, int]:

@@ -5,14 +5,15 @@ from __future__ import annotations
 import fcntl
 import itertools
 import os
-import secrets
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import BinaryIO
 
+from mesosctl.atomic_files import write_atomically
 from mesosctl.errors import MesosctlError
 from mesosctl.model.state import ClusterState
+
+PRIVATE = 0o600
 
 
 @contextmanager
@@ -42,27 +43,10 @@ def keep_copy(path: Path, suffix: str) -> None:
     copy, content = path.with_name(path.name + suffix), path.read_bytes()
     if copy.exists() and copy.read_bytes() != content:
         numbered = (copy.with_name(f"{copy.name}.{number}") for number in itertools.count(1))
-        copy.rename(next(each for each in numbered if not each.exists()))
+        copy.rename(next(candidate for candidate in numbered if not candidate.exists()))
     write_private(copy, content)
 
 
 def write_private(path: Path, content: str | bytes) -> None:
-    """Replace the content of a file (0600), by rename. Raises OSError."""
-    with replacing_private(path) as file:
-        file.write(content.encode() if isinstance(content, str) else content)
-
-
-@contextmanager
-def replacing_private(path: Path) -> Iterator[BinaryIO]:
-    """A new file (0600) that takes the place of `path` if the block succeeds. Raises OSError."""
-    temporary = path.with_name(f".{path.name}.{secrets.token_hex(4)}")
-    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
-    try:
-        with os.fdopen(descriptor, "wb") as file:
-            yield file
-            file.flush()
-            os.fsync(file.fileno())
-        temporary.replace(path)
-    except BaseException:
-        temporary.unlink(missing_ok=True)
-        raise
+    """Replace the content of a file that only its owner may read. Raises OSError."""
+    write_atomically(path, content, mode=PRIVATE)

@@ -14,6 +14,7 @@ from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model.answers.residents import PATH, Resident, ResidentList
+from mesosctl.polling import retry, wait_until
 from mesosctl.transport import TransportError
 
 Answer = TypeVar("Answer")
@@ -53,13 +54,6 @@ class Residents:
             what = "this Marathon cannot stop or move a single instance with its volumes"
             fix = "that needs the bundled runtime of this release: mesosctl upgrade"
             raise ResidentsUnsupported(what, where=self._marathon.url, fix=fix) from None
-
-    def of_volume(self, persistence_id: str) -> Resident | None:
-        """The instance whose tasks use this volume."""
-        for resident in self.list():
-            if resident.site and any(volume.id == persistence_id for volume in resident.site.volumes):
-                return resident
-        return None
 
     # Holds.
 
@@ -142,10 +136,6 @@ class Residents:
 
     # Waiting.
 
-    def wait_stopped(self, instance: str) -> Resident:
-        """Wait until a held instance has volumes and no task."""
-        return self.wait(instance, _is_stopped, "stopped")
-
     def wait_ready(self, instance: str) -> Resident:
         """Wait until the instance is healthy, or suspended."""
         ready_since: dict[int, float] = {}
@@ -162,16 +152,19 @@ class Residents:
         self, instance: str, holds: Callable[[Resident], bool], state: str, renew: Callable[[], None] = lambda: None
     ) -> Resident:
         """The instance as soon as something `holds` for it, which `state` names. Raises ResidentTimeout."""
-        deadline = time.monotonic() + self._timeout
-        while True:
+        app = ""
+
+        def resident_if_it_holds() -> Resident | None:
+            nonlocal app
             renew()
             resident = self._get(instance)
-            if holds(resident):
-                return resident
-            if time.monotonic() > deadline:
-                what = f"an instance of {resident.app} is not {state} after {self._timeout:g} s"
-                raise ResidentTimeout(what, fix=f"`mesosctl app show {resident.app}` says why")
-            time.sleep(POLL_SECONDS)
+            app = resident.app
+            return resident if holds(resident) else None
+
+        if awaited := wait_until(resident_if_it_holds, timeout=self._timeout, interval=POLL_SECONDS):
+            return awaited
+        what = f"an instance of {app} is not {state} after {self._timeout:g} s"
+        raise ResidentTimeout(what, fix=f"`mesosctl app show {app}` says why")
 
     def _get(self, instance: str) -> Resident:
         residents = self._despite_elections(self.list)
@@ -188,14 +181,7 @@ class Residents:
 
     def _despite_elections(self, request: Callable[[], Answer]) -> Answer:
         """All steps can be repeated, so it does not matter whether an earlier attempt has arrived."""
-        deadline = time.monotonic() + self._patience
-        while True:
-            try:
-                return request()
-            except (TransportError, Unavailable):
-                if time.monotonic() >= deadline:
-                    raise
-                time.sleep(POLL_SECONDS)
+        return retry(request, on=(TransportError, Unavailable), timeout=self._patience, interval=POLL_SECONDS)
 
 
 def _is_stopped(resident: Resident) -> bool:

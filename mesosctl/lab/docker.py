@@ -17,6 +17,7 @@ from pathlib import Path
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab.state import MACHINE_STATE, Progress
+from mesosctl.polling import wait_until
 
 
 class DockerError(MesosctlError):
@@ -114,9 +115,7 @@ def engine(progress: Progress) -> DockerEngine:
 def stop_own_engine() -> None:
     """Stop our own engine and wait for its end. Its images stay for the next lab."""
     os.kill(int(PID_FILE.read_text()), signal.SIGTERM)
-    deadline = time.monotonic() + START_TIMEOUT
-    while PID_FILE.exists() and time.monotonic() < deadline:
-        time.sleep(0.1)
+    wait_until(lambda: not PID_FILE.exists(), timeout=START_TIMEOUT, interval=0.1)
 
 
 def _has_labs() -> bool:

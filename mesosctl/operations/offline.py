@@ -18,6 +18,7 @@ from functools import cached_property, partial
 from pathlib import Path
 from shlex import quote
 
+from mesosctl.atomic_files import replacing
 from mesosctl.distribution import bundled, tarball
 from mesosctl.distribution.offline import contents, dnf, requirements
 from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, TargetSystem
@@ -108,10 +109,8 @@ class BundleSource:
                 raise self._unfit([f"it lacks the {each.title}"])
             self._verify([name])
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
-            partial_file = path.with_suffix(".partial")
-            with self.bundle.open(name) as content, partial_file.open("wb") as file:
+            with self.bundle.open(name) as content, replacing(path, sync=False) as file:
                 shutil.copyfileobj(content, file)
-            partial_file.replace(path)
 
     def gather_packages(self, run: Run, steps: Sequence[Step]) -> None:
         """Find out what the run's hosts need for these steps. Raises RefusedError if the bundle lacks any of it, or if

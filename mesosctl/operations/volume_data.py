@@ -8,7 +8,6 @@ outside only after everything else. It always unpacks into a new directory that 
 from __future__ import annotations
 
 import shlex
-import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
@@ -18,6 +17,7 @@ from mesosctl.clients.volumes import NotFoundOnAgent, Volume
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.context import Context
+from mesosctl.polling import wait_until
 from mesosctl.text import printable
 from mesosctl.transport import Completed, Connection
 
@@ -76,17 +76,20 @@ def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callab
 def await_volume(context: Context, persistence_id: str, host: str = "") -> StoredVolume:
     """Wait until the agent of `host`, or any, has this volume and no executor holds it. Marathon knows that earlier."""
     hosts = [context.cluster.host(host)] if host else None
-    deadline = time.monotonic() + AWAIT_SECONDS
+    listed: StoredVolume | None = None
+
+    def is_unused() -> bool:
+        nonlocal listed
+        volumes = (volume for agent in apis.trash().holdings(hosts) for volume in agent.volumes)
+        listed = next((volume for volume in volumes if volume.id == persistence_id), None)
+        return listed is not None and not listed.used_by
+
     with context.apis() as apis:
-        while True:
-            holdings = apis.trash().holdings(hosts)
-            listed = [volume for agent in holdings for volume in agent.volumes if volume.id == persistence_id]
-            if listed and not listed[0].used_by:
-                return listed[0]
-            if time.monotonic() > deadline:
-                state = f"is still used by {', '.join(listed[0].used_by)}" if listed else "is not reported by its agent"
-                raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
-            time.sleep(0.2)
+        wait_until(is_unused, timeout=AWAIT_SECONDS, interval=0.2)
+    if listed and not listed.used_by:
+        return listed
+    state = f"is still used by {', '.join(listed.used_by)}" if listed else "is not reported by its agent"
+    raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
 
 
 def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:

@@ -17,8 +17,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import BinaryIO
 
+from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.private_files import replacing_private
+from mesosctl.private_files import PRIVATE
 
 BLOCK = tarfile.BLOCKSIZE
 CHUNK = 2**20
@@ -73,7 +74,7 @@ class TarTarget:
                 with path.open("wb") as stream:
                     yield stream
             else:
-                with replacing_private(path.resolve()) as stream:
+                with replacing(path.resolve(), mode=PRIVATE) as stream:
                     yield stream
         except OSError as error:
             what = f"cannot be written: {error.strerror}"

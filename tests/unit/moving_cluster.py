@@ -13,6 +13,7 @@ from unittest.mock import Mock
 
 import msgspec
 
+from mesosctl import polling
 from mesosctl.clients import residents as client
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.errors import Exists, NotFound, Unavailable
@@ -233,6 +234,7 @@ class MovingCluster:
         monkeypatch.setattr(routes, "body", body)
         monkeypatch.setattr(routes, "answer", lambda request, value: msgspec.json.decode(msgspec.json.encode(value)))
         monkeypatch.setattr(client, "time", clock)
+        monkeypatch.setattr(polling, "time", clock)
         monkeypatch.setattr(volume_moves, "await_volume", self._await_volume)
         monkeypatch.setattr(volume_moves, "copy_volume", lambda *arguments: self.copy(*arguments))
         monkeypatch.setattr(ClusterApis, "marathon", self.marathon)

@@ -8,9 +8,8 @@ when the master drains the agent.
 from __future__ import annotations
 
 import json
-import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 
@@ -27,6 +26,7 @@ from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
+from mesosctl.polling import wait_until
 from mesosctl.private_files import state_folder, write_private
 from mesosctl.text import plural
 from mesosctl.transport import TransportError
@@ -191,13 +191,15 @@ class Drain:
     def _finish(self, agent: Agent) -> None:
         """Let the master kill what is left, and wait until all tasks have ended."""
         self._master.drain(agent)
-        end = time.monotonic() + self._timeout
-        # After an election the new leader does not list the agent until it has registered again.
-        while (now := self._master.find(self._host)) is None or now.state != "DRAINED":
-            if time.monotonic() > end:
-                fix = f"`mesosctl logs mesos-agent --limit {self._host.name}` shows why; then run this again"
-                raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
-            time.sleep(EVERY)
+
+        def is_drained() -> bool:
+            # After an election the new leader does not list the agent until it has registered again.
+            listed = self._master.find(self._host)
+            return listed is not None and listed.state == "DRAINED"
+
+        if not wait_until(is_drained, timeout=self._timeout, interval=EVERY):
+            fix = f"`mesosctl logs mesos-agent --limit {self._host.name}` shows why; then run this again"
+            raise MesosctlError(f"{self._host.name} still has tasks after {self._timeout:g} s", fix=fix)
 
     def _original_counts(self, current: Workloads) -> dict[str, int]:
         """The original instance counts of apps that a drain has scaled up, unless somebody has scaled them since."""
@@ -206,14 +208,15 @@ class Drain:
 
     def _until(self, holds: Callable[[Workloads], bool]) -> Workloads | None:
         """The apps and pods as soon as something holds for them, or None after the timeout."""
-        end = time.monotonic() + self._timeout
-        while True:
-            with suppress(TransportError, Unavailable):  # Marathon may be electing a leader
-                if holds(current := self._read()):
-                    return current
-            if time.monotonic() > end:
-                return None
-            time.sleep(EVERY)
+        current: Workloads = {}
+
+        def holds_now() -> bool:
+            nonlocal current
+            current = self._read()
+            return holds(current)
+
+        elections = (TransportError, Unavailable)
+        return current if wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=elections) else None
 
     @contextmanager
     def _explaining_locks(self) -> Iterator[None]:

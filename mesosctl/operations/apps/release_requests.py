@@ -10,7 +10,6 @@ it, even if someone else cancels. That definition is marked, so that the next re
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from typing import TypeVar
@@ -24,6 +23,7 @@ from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
+from mesosctl.polling import retry
 from mesosctl.transport import TransportError
 
 LEADER_SECONDS = 60.0
@@ -139,14 +139,7 @@ class ReleaseRequests:
 
 def patiently(request: Callable[[], Answer]) -> Answer:
     """Repeat a part of a rollback while Marathon elects a leader. Raises MesosctlError."""
-    end = time.monotonic() + LEADER_SECONDS
-    while True:
-        try:
-            return request()
-        except (TransportError, Unavailable):
-            if time.monotonic() > end:
-                raise
-            time.sleep(1.0)
+    return retry(request, on=(TransportError, Unavailable), timeout=LEADER_SECONDS, interval=1.0)
 
 
 def is_uncertain(error: MesosctlError) -> bool:

@@ -11,10 +11,11 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import sealed
-from mesosctl.private_files import replacing_private
+from mesosctl.private_files import PRIVATE
 
 
 class BackupFile(msgspec.Struct, frozen=True):
@@ -93,7 +94,7 @@ def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[seal
     """Write a file for its owner alone, whole or not at all. The block adds its volumes. Raises MesosctlError."""
     content = zlib.compress(msgspec.msgpack.encode(contents))
     try:
-        with replacing_private(path) as file:
+        with replacing(path, mode=PRIVATE) as file:
             yield sealed.Writer(file, content, passphrase, has_streams=bool(contents.volumes))
     except OSError as error:
         raise MesosctlError(

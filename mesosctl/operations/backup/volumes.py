@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator, Sequence
-from contextlib import closing, suppress
+from collections.abc import Callable, Collection, Sequence
+from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -26,6 +26,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
 from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.volumes import measured_holdings
+from mesosctl.polling import retry
 from mesosctl.tasks.refusal import some
 from mesosctl.transport import TransportError
 
@@ -194,15 +195,8 @@ class SavedData:
 
     def _held(self, residents: Residents) -> list[Resident]:
         """Marathon has just been started, and may have no leader yet."""
-        deadline = time.monotonic() + PLACING_SECONDS
-        while time.monotonic() < deadline:
-            with suppress(TransportError, Unavailable):
-                return list(self._ours(residents))
-            time.sleep(1)
-        return list(self._ours(residents))
-
-    def _ours(self, residents: Residents) -> Iterator[Resident]:
-        return (instance for instance in residents.list() if instance.held_for == self.hold_reason)
+        listed = retry(residents.list, on=(TransportError, Unavailable), timeout=PLACING_SECONDS, interval=1)
+        return [instance for instance in listed if instance.held_for == self.hold_reason]
 
     def _fill(self, instance: Resident, context: Context) -> None:
         assert instance.site

@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import secrets
-import time
 from collections.abc import Callable, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl import tasks
@@ -19,6 +17,7 @@ from mesosctl.operations import drain
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.patch import needs
 from mesosctl.operations.patch.planning import Turn
+from mesosctl.polling import wait_until
 from mesosctl.resources.program import APPLY, STATE_DIR
 from mesosctl.resources.types import Command
 from mesosctl.text import host_list
@@ -42,18 +41,19 @@ def quietly(context: Context, command: Command) -> None:
 
 def wait_until_working(context: Context, hosts: Sequence[Host], timeout: float) -> status.ClusterStatus:
     """Return once every service of these hosts does its work. Raises MesosctlError."""
-    end = time.monotonic() + timeout
-    while True:
+    broken: list[str] = []
+
+    def status_if_working() -> status.ClusterStatus | None:
         with context.on(*hosts).run() as run:
             current = status.gather(run)
-        broken = [host for host in current.hosts if not status.works(host)]
-        if not broken and not current.trouble:
-            return current
-        if time.monotonic() > end:
-            names = ", ".join(host.host for host in broken) or "the cluster"
-            fix = f"`mesosctl doctor` says why; {STOPPED}"
-            raise MesosctlError(f"the services of {names} are still not working after {timeout:g} s", fix=fix)
-        time.sleep(POLL)
+        broken[:] = [host.host for host in current.hosts if not status.works(host)]
+        return None if broken or current.trouble else current
+
+    if working := wait_until(status_if_working, timeout=timeout, interval=POLL):
+        return working
+    names = ", ".join(broken) or "the cluster"
+    fix = f"`mesosctl doctor` says why; {STOPPED}"
+    raise MesosctlError(f"the services of {names} are still not working after {timeout:g} s", fix=fix)
 
 
 @dataclass(frozen=True, slots=True)
@@ -181,14 +181,9 @@ class Batch:
         )
 
     def _until(self, holds: Callable[[], bool], what: Callable[[], str], advice: str) -> None:
-        end = time.monotonic() + self.timeout
-        while True:
-            with suppress(MesosctlError):  # the host is down, or a leader is being elected
-                if holds():
-                    return
-            if time.monotonic() > end:
-                raise MesosctlError(what(), fix=f"{advice}; {STOPPED}")
-            time.sleep(POLL)
+        # Requests fail while the host is down, or a leader is being elected.
+        if not wait_until(holds, timeout=self.timeout, interval=POLL, ignoring=(MesosctlError,)):
+            raise MesosctlError(what(), fix=f"{advice}; {STOPPED}")
 
 
 def _names(hosts: Sequence[Host]) -> str:

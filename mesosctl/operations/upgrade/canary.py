@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
@@ -12,6 +11,7 @@ from mesosctl.model import Host
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.context import Context
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.polling import wait_until
 from mesosctl.report import HostFailure, Report, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.tasks.status import HostStatus
@@ -85,21 +85,21 @@ def with_canaries(report: Report, trial: Report) -> Report:
 
 def _judge(context: Context, report: Report, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> None:
     """Add to the report which hosts have services that did their work before the upgrade, and no longer do."""
-    end = time.monotonic() + SETTLE
-    while not report.failed:
+    idle: dict[str, Sequence[str]] = {}
+
+    def have_recovered() -> bool:
         after, _ = statuses(context)
-        idle = {
-            host.name: upgrade.not_working(before[host.name], after.get(host.name) or HostStatus(host=host.name))
-            for host in canaries
-        }
-        if not any(idle.values()):
-            return
-        if time.monotonic() > end:
-            for name, services in idle.items():
-                if services:
-                    message = f"{', '.join(services)} did not recover after the upgrade"
-                    report.hosts[name].failure = HostFailure(cause="upgrade", message=message)
-        time.sleep(1)
+        for host in canaries:
+            current = after.get(host.name) or HostStatus(host=host.name)
+            idle[host.name] = upgrade.not_working(before[host.name], current)
+        return not any(idle.values())
+
+    if report.failed or wait_until(have_recovered, timeout=SETTLE, interval=1):
+        return
+    for name, services in idle.items():
+        if services:
+            message = f"{', '.join(services)} did not recover after the upgrade"
+            report.hosts[name].failure = HostFailure(cause="upgrade", message=message)
 
 
 def _roll_back(context: Context, before: Mapping[str, HostStatus], canaries: Sequence[Host]) -> CanaryFailure:
