@@ -25,6 +25,7 @@ from mesosctl.model import Cluster
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
+from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import revisions, vault_import
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
@@ -157,7 +158,7 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder):
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
-    yield from _secrets(state, contents, may_replace=vault_import.OTHER_AUTHORITY in accepted)
+    yield from _vault_files(state, contents, may_replace=vault_import.OTHER_AUTHORITY in accepted)
     yield from _state(contents, has_newer_hosts=state.known_hosts.name in news)
 
 
@@ -242,7 +243,14 @@ def _is_damaged(state: ClusterState) -> bool:
     return False
 
 
-def _secrets(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
+def _sound_vault(state: ClusterState) -> Vault | None:
+    """None if this machine has none, or if it is damaged."""
+    with suppress(MesosctlError):
+        return vault.read(state)
+    return None
+
+
+def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) -> Iterator[ImportedFile]:
     """The certificates and passwords, and the files that are derived from them."""
     if state.secrets.name not in contents.state:
         return
@@ -251,7 +259,7 @@ def _secrets(state: ClusterState, contents: Contents, *, may_replace: bool) -> I
     except ValueError:
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
-    ours = None if _is_damaged(state) else vault.read(state)
+    ours = _sound_vault(state)
     merged = vault_import.merged(ours, theirs, may_replace=may_replace) if ours else theirs
     what = "certificates and passwords"
     for path, text in vault.files(state, merged).items():

@@ -201,6 +201,16 @@ def test_later_steps_of_rotations_replace_earlier_ones_and_never_the_reverse(ann
         assert bea.state.secrets.read_bytes() == exports[max(one, other)].state["secrets.json"].content
 
 
+def test_a_damaged_list_of_users_does_not_let_an_older_vault_replace_a_newer_one(anna: Machine) -> None:
+    secure(anna)
+    older = anna.export()
+    vault.advance(anna.cluster)
+    newer = anna.state.secrets.read_bytes()
+    anna.state.users.write_text("{")
+    assert "secrets.json" not in anna.take(older)
+    assert anna.state.secrets.read_bytes() == newer
+
+
 def test_unrelated_authorities_are_a_conflict(anna: Machine, bea: Machine) -> None:
     bea.take(anna.export())
     secure(anna)
