@@ -109,14 +109,23 @@ def start(*, keep: bool) -> DevCluster:
         for program, arguments in _arguments(folder, ports, docker_socket).items():
             made[program] = _spawn(program, arguments, folder)
         started = {program: _started(process) for program, process in made.items()}
-        cluster = DevCluster(made, started, urls, str(folder), keep, docker, docker_socket)
+        cluster = DevCluster(
+            processes=made,
+            started=started,
+            urls=urls,
+            folder=str(folder),
+            keep=keep,
+            docker=docker,
+            docker_socket=docker_socket,
+        )
         write_atomically(_file(), json.dumps(asdict(cluster)), sync=False)
         _wait_until_ready(cluster)
     except BaseException as error:
         for process in made.values():
             _signal(process, signal.SIGTERM)
         if isinstance(error, KeyboardInterrupt):  # after an error the logs stay, until the next start
-            stop(DevCluster(made, {name: _started(pid) for name, pid in made.items()}, urls, str(folder), keep, docker))
+            started = {program: _started(process) for program, process in made.items()}
+            stop(DevCluster(processes=made, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker))
         raise
     return cluster
 

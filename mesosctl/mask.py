@@ -81,7 +81,10 @@ def _hide_above(lines: list[str]) -> None:
 
 def _hidden(line: str) -> str:
     """A hidden line of a key. The sign of the diff stays."""
-    return f"{line[:1] if line[:1] in ('-', '+', ' ') else ''}{HIDDEN}" if line.strip("-+ \t\r") else line
+    if not line.strip("-+ \t\r"):
+        return line
+    sign = line[0] if line[0] in "-+ " else ""
+    return f"{sign}{HIDDEN}"
 
 
 def _repeats(line: str, following: str) -> bool:

@@ -126,8 +126,9 @@ class TaskFailure:
     version: str = ""
 
     def __str__(self) -> str:
-        text = self.message.strip()
-        return f"{self.state}{f' on {self.host}' if self.host else ''}{f': {text}' if text else ''}"
+        what = f"{self.state} on {self.host}" if self.host else self.state
+        message = self.message.strip()
+        return f"{what}: {message}" if message else what
 
     @property
     def age(self) -> float:

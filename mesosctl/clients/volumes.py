@@ -126,11 +126,25 @@ def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:
     """What the files of an agent show while it is stopped. Volumes on other disks than its work_dir's are missing."""
     paths = sorted(map(PurePosixPath, facts.volume_paths), key=lambda path: path.name)
     volumes = (
-        Volume(host, app_of_volume(path.name), path.name, str(path), "", path.parent.name.replace(" ", "/"), 0.0)
+        Volume(
+            host=host,
+            app=app_of_volume(path.name),
+            id=path.name,
+            path=str(path),
+            container_path="",
+            role=path.parent.name.replace(" ", "/"),
+            megabytes=0.0,
+        )
         for path in paths
     )
     tasks = (
-        Task(host, _app(_MARATHON_TASK.fullmatch(task)), task, facts.frameworks.get(owner, owner), owner)
+        Task(
+            host=host,
+            app=_app(_MARATHON_TASK.fullmatch(task)),
+            id=task,
+            framework=facts.frameworks.get(owner, owner),
+            framework_id=owner,
+        )
         for task, owner in facts.owners.items()
     )
     return AgentReport(host, tuple(volumes), tuple(tasks))
@@ -181,4 +195,10 @@ def _tasks(host: str, state: Json) -> Iterator[Task]:
         for executor in framework.get("executors") or ():
             for task in (*(executor.get("tasks") or ()), *(executor.get("queued_tasks") or ())):
                 app = app_of_task(task["id"])
-                yield Task(host, app, task["id"], framework.get("name") or framework["id"], framework["id"])
+                yield Task(
+                    host=host,
+                    app=app,
+                    id=task["id"],
+                    framework=framework.get("name") or framework["id"],
+                    framework_id=framework["id"],
+                )

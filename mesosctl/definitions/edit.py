@@ -78,7 +78,11 @@ def _key(word: str) -> tuple[str, str | None] | None:
 
 def _path(key: str) -> list[str]:
     first, _, rest = key.partition(".")
-    return [first, *([rest] if first in TEXTS and rest else rest.split(".") if rest else [])]
+    if not rest:
+        return [first]
+    if first in TEXTS:
+        return [first, rest]
+    return [first, *rest.split(".")]
 
 
 def _value(path: Sequence[str], text: str | None) -> Any:

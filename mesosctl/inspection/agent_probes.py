@@ -127,7 +127,7 @@ def _read_log(cluster: Cluster, task: ProbeTask, connect: Callable[[str], HttpSe
     if not task.running:
         verdict = ProbeVerdict.LAUNCH if task.failure else ProbeVerdict.NOT_PROBED
         return AgentProbe(name, verdict, task.failure or task.skipped)
-    instance = Instance(task.id, "TASK_RUNNING", name, (task.port,), task.agent_id, None, False, "", "")
+    instance = Instance(task=task.id, state="TASK_RUNNING", host=name, ports=(task.port,), agent=task.agent_id)
     end = time.monotonic() + LOG_SECONDS
     with closing(connect(endpoints.url(cluster, task.host, Role.AGENT))) as server:
         tail = Tail(server, instance, "stdout")

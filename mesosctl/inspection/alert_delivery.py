@@ -87,11 +87,18 @@ def _errors(run: Run, host: Host) -> dict[str, str]:
         change = counters() - before
         verdicts |= {name: verdict(change, name, receivers[name]) for name in receivers if verdicts[name] is None}
     log = output(alertmanager.recent_errors(round(time.monotonic() - started) + 5))
-    unsent = f"not sent within {PATIENCE} s; is it silenced, or does mesosctl plan show changes?"
-    return {
-        name: "" if delivered else alertmanager.reason(name, log) or (unsent if delivered is None else "no answer")
-        for name, delivered in verdicts.items()
-    }
+    return {name: _error(name, delivered, log) for name, delivered in verdicts.items()}
+
+
+def _error(integration: str, delivered: bool | None, log: list[str]) -> str:
+    """`delivered` is the result of `verdict`."""
+    if delivered:
+        return ""
+    if reason := alertmanager.reason(integration, log):
+        return reason
+    if delivered is None:
+        return f"not sent within {PATIENCE} s; is it silenced, or does mesosctl plan show changes?"
+    return "no answer"
 
 
 def read_counters(lines: list[str]) -> Counters:

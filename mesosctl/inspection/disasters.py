@@ -43,7 +43,13 @@ class Disaster:
     fix: str
 
     def refusal(self, *, may_be_accepted: bool = False) -> Refusal:
-        return Refusal(self.id, host_list(self.hosts, 60), f"{self.what}: {self.evidence}", self.fix, may_be_accepted)
+        return Refusal(
+            id=self.id,
+            where=host_list(self.hosts, 60),
+            what=f"{self.what}: {self.evidence}",
+            fix=self.fix,
+            may_be_accepted=may_be_accepted,
+        )
 
 
 def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Disaster, ...]:

@@ -96,8 +96,15 @@ def read_urls(host: str, printed: str) -> list[UrlProbe]:
     try:
         results = json.loads(printed).get("names", ())
     except ValueError:
-        return [UrlProbe(host, "all apps", "the URLs", "connection", "the probe has ended without a result")]
+        message = "the probe has ended without a result"
+        return [UrlProbe(host=host, app="all apps", url="the URLs", fault="connection", message=message)]
     return [
-        UrlProbe(host, result["app"], result["host"] + result["path"], result["fault"], result["message"])
+        UrlProbe(
+            host=host,
+            app=result["app"],
+            url=result["host"] + result["path"],
+            fault=result["fault"],
+            message=result["message"],
+        )
         for result in results
     ]

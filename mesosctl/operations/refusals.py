@@ -21,8 +21,10 @@ class SafetyRefusal(RefusedError):
 
     def _lines(self, refusal: Refusal) -> str:
         where = f"{refusal.where}: " if refusal.where else ""
-        override = f"\n    to do it anyway: mesosctl {self._command} --accept {refusal.id}"
-        return f"  - {where}{refusal.what} [{refusal.id}]\n    {refusal.fix}{override * refusal.may_be_accepted}"
+        lines = [f"  - {where}{refusal.what} [{refusal.id}]", f"    {refusal.fix}"]
+        if refusal.may_be_accepted:
+            lines.append(f"    to do it anyway: mesosctl {self._command} --accept {refusal.id}")
+        return "\n".join(lines)
 
 
 def refuse(refusals: Iterable[Refusal], accepted: Collection[str] = (), *, command: str = "bootstrap") -> None:

@@ -67,7 +67,8 @@ class Reset(Operation[ResetPlan, Outcome]):
         if self.data:
             refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
         kept = locked_out(context)
-        question = f"To undo all this{', and delete the data' * self.data}, type the name of the cluster"
+        also = ", and delete the data" if self.data else ""
+        question = f"To undo all this{also}, type the name of the cluster"
         plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
         if plan.report:
             _note_kept_keys(plan.report, kept)

@@ -55,9 +55,12 @@ class Secure(Operation[SecurePlan, Rotated]):
 
     def __init__(self, cluster: Cluster, *, rotate: bool, pause: bool = False) -> None:
         is_secure = cluster.secure is True
-        self.change = (
-            SecureChange.TURN_ON if not is_secure else SecureChange.ROTATE if rotate else SecureChange.BOOTSTRAP
-        )
+        if not is_secure:
+            self.change = SecureChange.TURN_ON
+        elif rotate:
+            self.change = SecureChange.ROTATE
+        else:
+            self.change = SecureChange.BOOTSTRAP
         self.makes_keys = rotate or not is_secure or not vault.read(ClusterState(cluster.state_dir))
         self._pause = pause
         self.accepts = [LOST_AUTHORITY] if pause else []

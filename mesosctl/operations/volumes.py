@@ -50,7 +50,12 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         entry = self._entry(holdings)
         live = [volume for agent in holdings for volume in agent.volumes]
         named = [volume for volume in live if volume.id == (self.to or entry.id)]
-        app = named[0].app if named else absolute(self.to) if self.to else entry.app
+        if named:
+            app = named[0].app
+        elif self.to:
+            app = absolute(self.to)
+        else:
+            app = entry.app
         candidates = named or [volume for volume in live if app and volume.app == app]
         if self.next_volume or not candidates:
             has_choice = app and len(context.cluster.with_role(Role.AGENT)) > 1

@@ -57,9 +57,10 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
 
         tasks = [task for task in workloads.tasks if is_former(task.framework_id)]
         ends = self.end_tasks and bool(tasks)
+        also = ", and kill their tasks" if ends else ""
         return FreshStart(
             pending=bool(is_lost) or ends,
-            question=f"Give up the previous apps of {cluster.name}{', and kill their tasks' * ends}?",
+            question=f"Give up the previous apps of {cluster.name}{also}?",
             restarts=bool(is_lost),
             tasks=tasks,
             volumes=[volume for volume in workloads.volumes if is_former(volume.framework_id)],

@@ -36,13 +36,16 @@ def at_stake(context: Context) -> list[Holdings]:
 def _on_disk(host: str, facts: Facts, error: MesosctlError | None) -> Holdings:
     def volume(path: str, *, trashed: bool) -> StoredVolume:
         name = PurePosixPath(path).name
+        unknown = StoredVolume(host=host, app="", id="", path=path, container_path="", role="", megabytes=0.0)
         if trashed:
-            return StoredVolume(host, "", "", path, "", "", 0.0, entry=name)
-        return StoredVolume(host, app_of_volume(name), name, path, "", "", 0.0)
+            return replace(unknown, entry=name)
+        return replace(unknown, app=app_of_volume(name), id=name)
 
     return Holdings(
         host,
-        tasks=tuple(Task(host, app_of_task(id), id, "", "") for id in facts.mesos.tasks),
+        tasks=tuple(
+            Task(host=host, app=app_of_task(id), id=id, framework="", framework_id="") for id in facts.mesos.tasks
+        ),
         volumes=tuple(volume(path, trashed=False) for path in facts.mesos.volume_paths),
         trash=tuple(volume(path, trashed=True) for path in facts.mesos.trash_paths),
         error=error,

@@ -70,7 +70,8 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
                     found |= _of_words([f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program)
     if there and program != "marathon" and not {"zk", "master"} & found.keys():
         url = survey.files.get("/etc/mesos/zk", "").strip()  # Mesosphere's start script reads it
-        found |= {"zk" if program == "mesos-master" else "master": url} if url else {}
+        if url:
+            found["zk" if program == "mesos-master" else "master"] = url
     return found if there else None
 
 
@@ -98,13 +99,15 @@ def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
         if not match:
             continue
         name, value = match[1], match[2]
-        if program == "marathon":
+        if value is not None:
+            found[name] = value
+        elif program == "marathon":
             following = words[index + 1] if index + 1 < len(words) else "--"
-            found[name] = value if value is not None else "" if following.startswith("--") else following
-        elif value is None and name.startswith("no-"):
+            found[name] = "" if following.startswith("--") else following
+        elif name.startswith("no-"):
             found[name.removeprefix("no-")] = "false"
         else:
-            found[name] = "true" if value is None else value
+            found[name] = "true"
     return found
 
 

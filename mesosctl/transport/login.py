@@ -347,9 +347,8 @@ class SshLogin:
         if hung_up:
             parts.append(f"the server disconnected: {transport.farewell}")
         locked = any("passphrase" in problem for problem in self.problems) and bool(self.endpoint.identities)
-        return TransportError(
-            "passphrase" if locked else "authentication",
-            "; ".join(parts),
-            host=self.endpoint.host,
-            fix=UNLOCK if locked else OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN,
-        )
+        message = "; ".join(parts)
+        if locked:
+            return TransportError("passphrase", message, host=self.endpoint.host, fix=UNLOCK)
+        fix = OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN
+        return TransportError("authentication", message, host=self.endpoint.host, fix=fix)

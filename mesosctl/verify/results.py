@@ -51,13 +51,14 @@ def write_junit(path: Path, cluster: str, found: Sequence[VerifyResult]) -> None
     root = Xml.Element("testsuites", name=f"verify {cluster}")
     for finding in found:
         broken = sum(each.status == FAILED for each in finding.outcomes)
+        errors = 1 if finding.failure else 0
         suite = Xml.SubElement(
             root,
             "testsuite",
             name=finding.host,
-            tests=str(len(finding.outcomes) + bool(finding.failure)),
+            tests=str(len(finding.outcomes) + errors),
             failures=str(broken),
-            errors=str(int(bool(finding.failure))),
+            errors=str(errors),
             skipped=str(sum(each.status == NOT_APPLICABLE for each in finding.outcomes)),
             time=f"{sum(each.seconds for each in finding.outcomes):.3f}",
         )

@@ -27,7 +27,8 @@ def starts_with_host(host: Host, name: str) -> None:
         for level in RUNLEVELS
         if host.run(f"ls -d /etc/rc{level}.d/S*%s /etc/rc.d/rc{level}.d/S*%s 2>/dev/null", name, name).stdout == ""
     ]
-    assert not missing, f"it does not start in the runlevel{'s' * (len(missing) > 1)} {', '.join(missing)}"
+    runlevels = "runlevels" if len(missing) > 1 else "runlevel"
+    assert not missing, f"it does not start in the {runlevels} {', '.join(missing)}"
 
 
 def starts_again(host: Host, name: str) -> None:

@@ -88,7 +88,12 @@ class VersionHistory:
             if earlier:
                 before, after = _as_written(self.definition(earlier)), _as_written(self.definition(name))
                 changed = list(_leaves("", masked(before, before), masked(after, before)))
-                change = "restarted" if not changed else "scaled" if _same(before, after) else "changed"
+                if not changed:
+                    change = "restarted"
+                elif _same(before, after):
+                    change = "scaled"
+                else:
+                    change = "changed"
             if event.kind in ("created", "rolled-back") or not change:
                 change = event.kind
             yield SpecVersion(

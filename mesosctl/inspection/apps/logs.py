@@ -172,7 +172,9 @@ class _ServedTail:
 
     def end(self) -> list[str]:
         rest, self._rest = self._rest, ""
-        return self._agent.end() if self._agent else [rest] if rest else []
+        if self._agent:
+            return self._agent.end()
+        return [rest] if rest else []
 
     def _lines(self, part: LogPart) -> list[str]:
         self._offset = part.next_offset

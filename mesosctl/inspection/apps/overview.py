@@ -107,12 +107,14 @@ class Overview:
         registered = {self._host(id) for id, (agent, _) in self._agents.items() if agent.endpoint}
         nodes = [
             AgentOverview(
-                self._host(id),
-                id,
-                state,
-                None if self._hosts is None else self._names[id] is not None,
-                counts[id],
-                *(_node_resource(agent, name, usage.get(id)) for name in RESOURCES),
+                host=self._host(id),
+                id=id,
+                state=state,
+                in_inventory=None if self._hosts is None else self._names[id] is not None,
+                tasks=counts[id],
+                cpus=_node_resource(agent, "cpus", usage.get(id)),
+                mem=_node_resource(agent, "mem", usage.get(id)),
+                disk=_node_resource(agent, "disk", usage.get(id)),
             )
             for id, (agent, state) in self._agents.items()
             # The master remembers the earlier ids of a host for weeks.
@@ -120,7 +122,9 @@ class Overview:
         ]
         known = set(self._names.values())
         return nodes + [
-            AgentOverview(each.name, None, "missing", True, 0) for each in self._hosts or () if each.name not in known
+            AgentOverview(host=host.name, id=None, state="missing", in_inventory=True, tasks=0)
+            for host in self._hosts or ()
+            if host.name not in known
         ]
 
     def hosts(self) -> set[str]:
@@ -237,7 +241,11 @@ def ordered(rows: Iterable[Row], key: str) -> list[Row]:
             used = amount.used_percent if isinstance(row, AgentOverview) else amount.used
             return used is None, -(used or 0), -(amount.allocated or 0)
         value = getattr(row, "started" if key == "age" else key)
-        return -(value or 0) if key == "tasks" else -(value or math.inf) if key == "age" else natural(value)
+        if key == "tasks":
+            return -(value or 0)
+        if key == "age":
+            return -(value or math.inf)
+        return natural(value)
 
     return sorted(rows, key=lambda row: (rank(row), natural(row.host), row.id or ""))
 
@@ -255,7 +263,14 @@ def _node_resource(agent: Agent, name: str, usage: AgentUse | None) -> NodeResou
     field, unit = _MEASURED[name]
     amount: HostAmount = getattr(usage or AgentUse(), field)
     host_total, used = _amount(amount.total, unit), _amount(amount.used, unit)
-    return NodeResource(total, allocated, _percent(allocated, total), host_total, used, _percent(used, host_total))
+    return NodeResource(
+        total=total,
+        allocated=allocated,
+        allocated_percent=_percent(allocated, total),
+        host_total=host_total,
+        used=used,
+        used_percent=_percent(used, host_total),
+    )
 
 
 def _task_resource(allocated: float, name: str, container: ContainerUse | None) -> TaskResource:

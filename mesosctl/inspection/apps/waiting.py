@@ -194,7 +194,7 @@ class _Watch:
         actions = tuple(f"{step.action} {step.target}" for deployment in own for step in deployment.current_actions)
         step = sum(deployment.current_step for deployment in own)
         steps = sum(deployment.total_steps for deployment in own)
-        self._last = Snapshot(apps, step, steps, actions, self._last.begun)
+        self._last = Snapshot(apps=apps, step=step, steps=steps, actions=actions, begun=self._last.begun)
         return self._last
 
     def check(self, snapshot: Snapshot) -> None:

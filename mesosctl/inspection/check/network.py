@@ -77,7 +77,8 @@ def _names(view: HostView) -> Iterator[CheckResult]:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
     elif lost := [name for name in unknown if _is_installed(view, name)]:
         fix = "mesosctl check --fix writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if rewritten else "")
-        yield view.error("names", f"{_several(lost)} no longer resolve{'s' * (len(lost) == 1)}", fix)
+        verb = "resolves" if len(lost) == 1 else "resolve"
+        yield view.error("names", f"{_several(lost)} no longer {verb}", fix)
     elif rewritten:
         yield view.warning(
             "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT

@@ -93,7 +93,16 @@ def moves(
         tasks = tuple(replica.id for replica in here)
         elsewhere = min(instances, outside + count)
         planned.append(
-            Move(workload.id, tasks, instances, needed - count, reason, waits, elsewhere, bool(workload.pinned))
+            Move(
+                app=workload.id,
+                tasks=tasks,
+                instances=instances,
+                killed=needed - count,
+                reason=reason,
+                waits=waits,
+                elsewhere=elsewhere,
+                is_pinned=bool(workload.pinned),
+            )
         )
     return tuple(planned)
 

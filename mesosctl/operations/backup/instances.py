@@ -58,7 +58,13 @@ def volumes(data: Data) -> Iterator[OwnedVolume]:
     for _, id, instance in trees.instances(data):
         if instance["goal"] != "Decommissioned" and _has_volumes(instance):
             for volume in instance["reservation"]["volumes"]:
-                yield OwnedVolume(instance["app"][0], id, volume["path"], volume["id"], instance["agent"]["host"])
+                yield OwnedVolume(
+                    app=instance["app"][0],
+                    instance=id,
+                    path=volume["path"],
+                    id=volume["id"],
+                    host=instance["agent"]["host"],
+                )
 
 
 def omitted(contents: Contents) -> list[OwnedVolume]:

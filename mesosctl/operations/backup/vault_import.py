@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from enum import IntEnum
 
 from mesosctl.errors import RefusedError
 from mesosctl.model.vault import Vault, authorities, fingerprint
@@ -10,25 +11,24 @@ from mesosctl.model.vault import Vault, authorities, fingerprint
 OTHER_AUTHORITY = "other-authority"
 
 
+class RotationStep(IntEnum):
+    """How far the rotation to a vault's newest generation has come."""
+
+    ACCEPTED = 1
+    """Hosts accept the newest generation, but still use the previous one."""
+    IN_USE = 2
+    """Hosts use the newest generation, and still accept the previous one."""
+    FINISHED = 3
+    """The newest generation is the only one."""
+
+
 def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
-    """The later ones of two machines' secrets. If neither follows from the other, theirs if they `may_replace` ours.
+    """The later of two machines' vaults. If they are unrelated, theirs wins only with `may_replace`.
 
     Raises RefusedError.
     """
     if ours.generations == theirs.generations:
-        later = {
-            name: certified
-            for name, certified in theirs.hosts.items()
-            if name not in ours.hosts or ours.hosts[name].until < certified.until
-        }
-        revoked = tuple(dict.fromkeys((*ours.revoked, *theirs.revoked)))
-        ended = {each for revocation in revoked for each in revocation.certificates}
-        hosts = {
-            name: certified
-            for name, certified in {**ours.hosts, **later}.items()
-            if fingerprint(certified.identity.certificate) not in ended
-        }
-        return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked)
+        return _with_hosts_of_both(ours, theirs)
     if _follows(ours, theirs):
         return ours
     if _follows(theirs, ours) or may_replace:
@@ -42,6 +42,23 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     )
 
 
+def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
+    """Each host keeps its later certificate, unless either machine has revoked that."""
+    later = {
+        name: certified
+        for name, certified in theirs.hosts.items()
+        if name not in ours.hosts or ours.hosts[name].until < certified.until
+    }
+    revoked = tuple(dict.fromkeys((*ours.revoked, *theirs.revoked)))
+    ended = {certificate for revocation in revoked for certificate in revocation.certificates}
+    hosts = {
+        name: certified
+        for name, certified in {**ours.hosts, **later}.items()
+        if fingerprint(certified.identity.certificate) not in ended
+    }
+    return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked)
+
+
 def _follows(later: Vault, earlier: Vault) -> bool:
     """Whether steps of rotations lead from one to the other."""
     [last] = authorities(earlier.newest.authority.certificate)
@@ -50,6 +67,9 @@ def _follows(later: Vault, earlier: Vault) -> bool:
     return last in later.authorities or last.fingerprint in later.retired
 
 
-def _step(vault: Vault) -> int:
-    """1 while the newest generation is only accepted, 2 once it is in use, 3 once it is the only one."""
-    return 1 + (vault.generations[0] is vault.newest) + (len(vault.generations) == 1)
+def _step(vault: Vault) -> RotationStep:
+    if len(vault.generations) == 1:
+        return RotationStep.FINISHED
+    if vault.generations[0] is vault.newest:
+        return RotationStep.IN_USE
+    return RotationStep.ACCEPTED

@@ -45,10 +45,9 @@ def test_firewall_after_a_boot(host: Host) -> None:
     rules = re.findall(r"^(runtime|permanent) (\S+) (\S+) (\S+)$", records, re.MULTILINE)
     if not rules or host.run("firewall-cmd --state").rc:
         pytest.skip("mesosctl has no rules in a running firewalld")
+    options = {"runtime": "", "permanent": "--permanent"}
     listed = {
-        (store, zone): host.check_output(
-            f"firewall-cmd {'--permanent' * (store == 'permanent')} --zone=%s --list-rich-rules", zone
-        )
+        (store, zone): host.check_output(f"firewall-cmd {options[store]} --zone=%s --list-rich-rules", zone)
         for store, zone in {rule[:2] for rule in rules}
     }
     missing = [
