@@ -131,14 +131,8 @@ def way_of(address: str, lines: Sequence[str]) -> tuple[Way, str]:
     """The route that a tool's message reveals, and the proxy."""
     parts = urlsplit(address)
     target = (parts.hostname or "", parts.port or PORTS.get(parts.scheme, 0))
-    for line in lines:
-        if line.startswith("direct"):
-            return Way.DIRECT, ""
-        if line.startswith("via "):
-            return Way.PROXY, line.removeprefix("via ")
-        if line.startswith("connector"):
-            via = re.search(r" via (\S+)", line)
-            return (Way.PROXY, via[1]) if via else (Way.DIRECT, "")
+    if stated := _stated_way(lines):
+        return stated
     if parts.scheme == "git":
         return _git_way(parts.hostname or "", lines)
     for line in lines:
@@ -149,6 +143,19 @@ def way_of(address: str, lines: Sequence[str]) -> tuple[Way, str]:
             if match := pattern.search(line):
                 return _compared(target, match.groupdict())
     return Way.UNKNOWN, ""
+
+
+def _stated_way(lines: Sequence[str]) -> tuple[Way, str] | None:
+    """The route if a line states it outright, so that no error message has to be interpreted."""
+    for line in lines:
+        if line.startswith("direct"):
+            return Way.DIRECT, ""
+        if line.startswith("via "):
+            return Way.PROXY, line.removeprefix("via ")
+        if line.startswith("connector"):
+            via = re.search(r" via (\S+)", line)
+            return (Way.PROXY, via[1]) if via else (Way.DIRECT, "")
+    return None
 
 
 def _compared(target: tuple[str, int], named: Mapping[str, str | None]) -> tuple[Way, str]:

@@ -79,13 +79,11 @@ def declared(cluster: Cluster, host: Host) -> Mapping[tuple[str, str], str]:
 
 def _declared(cluster: Cluster, host: Host) -> Iterator[tuple[str, str, str]]:
     settings, tools = cluster.proxy, cluster.proxy.tools
-
-    def url(address: ProxyUrl | None) -> str:
-        if address is None:
-            return ""
-        return str(address).replace("//", f"//{HIDDEN}@", 1) if settings.username else str(address)
-
-    addresses = {"http": url(settings.http), "https": url(settings.https), "ftp": url(settings.ftp)}
+    addresses = {
+        "http": _shown_url(cluster, settings.http),
+        "https": _shown_url(cluster, settings.https),
+        "ftp": _shown_url(cluster, settings.ftp),
+    }
     for tool, on in (("profile", tools.profile), ("wget", tools.wget)):
         if on:
             yield from ((tool, f"{scheme}_proxy", address) for scheme, address in addresses.items())
@@ -100,16 +98,26 @@ def _declared(cluster: Cluster, host: Host) -> Iterator[tuple[str, str, str]]:
         yield "apt", "DIRECT", " ".join(no_proxy.exact(cluster)) if settings.http else ""
         yield "dnf", "proxy", str(settings.https or settings.http or "")
     if tools.maven:
-        for scheme, address in (("http", settings.http), ("https", settings.https)):
-            if address:
-                yield "maven", scheme, f"{address.host}:{address.port}"
-                yield "maven", f"{scheme}.nonProxyHosts", no_proxy.for_java(cluster)
+        yield from _declared_for_maven(cluster)
     if tools.docker and host.has(Role.AGENT):
         yield "docker", "HTTPProxy", addresses["http"]
         yield "docker", "HTTPSProxy", addresses["https"]
         yield "docker", "NoProxy", no_proxy.for_docker(cluster)
     if tools.sudo:
         yield "sudo", "env_keep", "http_proxy https_proxy ftp_proxy no_proxy HTTP_PROXY HTTPS_PROXY FTP_PROXY NO_PROXY"
+
+
+def _shown_url(cluster: Cluster, address: ProxyUrl | None) -> str:
+    if address is None:
+        return ""
+    return str(address).replace("//", f"//{HIDDEN}@", 1) if cluster.proxy.username else str(address)
+
+
+def _declared_for_maven(cluster: Cluster) -> Iterator[tuple[str, str, str]]:
+    for scheme, address in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
+        if address:
+            yield "maven", scheme, f"{address.host}:{address.port}"
+            yield "maven", f"{scheme}.nonProxyHosts", no_proxy.for_java(cluster)
 
 
 def _maven(text: bytes) -> dict[str, str]:

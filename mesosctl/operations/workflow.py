@@ -81,6 +81,30 @@ def execute(
     if mode.revert:
         _go_back(run, steps, mode, guarded=guarded)
         return
+    _survey_software(run, steps, mode, source, guarded=guarded)
+    others = other_members(run.cluster, run.hosts) if guarded else []
+    seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
+    if not guarded and _includes(steps, "zookeeper_service"):
+        refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts), accepted)
+    if mode.write and _includes(steps, "zookeeper_package"):
+        from mesosctl.distribution import tarball  # also imports everything that downloads
+
+        tarball.ensure_pinned(run.cluster, run.facts)
+    _keep_vault(run, steps, store=mode.write, accepted=accepted)
+    cluster = _with_generated(run, steps, others, seen, store=mode.write, make_keys=guarded)
+    cluster = _with_present_tls(run, cluster, steps, seen)
+    cluster = _with_present_logins(run, cluster, steps, seen)
+    cluster = logins.with_users_of_servers(cluster, seen | run.facts)
+    if mode.write:
+        users.keep(cluster)
+    cluster = _with_secret_keys(run, cluster, steps, seen, store=mode.write)
+    _go_forward(run, cluster, source.steps(steps) if source else steps, mode, guarded=guarded)
+
+
+def _survey_software(
+    run: Run, steps: Sequence[Step], mode: Mode, source: InstallSource | None, *, guarded: bool
+) -> None:
+    """Fetch the tarballs, and gather the hosts' facts with the packages that the steps install or remove."""
     if source:
         source.provide_tarballs(run.cluster)
     if mode.write:
@@ -94,26 +118,15 @@ def execute(
         package_removals.gather_packages(run)
     if not mode.write:
         package_removals.announce(run)
-    others = other_members(run.cluster, run.hosts) if guarded else []
-    seen = _check_safety(run, steps, others, accepted=accepted) if guarded else {}
-    if not guarded and any("zookeeper_service" in step.stage.components for step in steps):
-        refusals.refuse(zookeeper_members.before_start(run.cluster, run.facts), accepted)
-    if mode.write and any("zookeeper_package" in step.stage.components for step in steps):
-        tarball.ensure_pinned(run.cluster, run.facts)
-    _keep_secrets(run, steps, store=mode.write, accepted=accepted)
-    cluster = _with_generated(run, steps, others, seen, store=mode.write, make_keys=guarded)
-    cluster = _with_present_tls(run, cluster, steps, seen)
-    cluster = _with_present_logins(run, cluster, steps, seen)
-    cluster = logins.with_users_of_servers(cluster, seen | run.facts)
-    if mode.write:
-        users.keep(cluster)
-    cluster = _with_secret_keys(run, cluster, steps, seen, store=mode.write)
-    _go_forward(run, cluster, source.steps(steps) if source else steps, mode, guarded=guarded)
+
+
+def _includes(steps: Sequence[Step], component: str) -> bool:
+    return any(component in step.stage.components for step in steps)
 
 
 def _go_back(run: Run, steps: Sequence[Step], mode: Mode, *, guarded: bool) -> None:
     run.gather()
-    if guarded and any("zookeeper_service" in step.stage.components for step in steps):
+    if guarded and _includes(steps, "zookeeper_service"):
         refusals.refuse(safety_checks.reset.refusals(run.cluster, run.hosts, run.facts))
     cluster = secret_key_file.completed(run.cluster, run.facts, store=mode.write)
     for step in reversed(steps):
@@ -159,7 +172,7 @@ def _with_present_tls(run: Run, cluster: Cluster, steps: Sequence[Step], seen: d
 
 def _with_present_logins(run: Run, cluster: Cluster, steps: Sequence[Step], seen: dict[str, Facts]) -> Cluster:
     """The cluster with the credentials for agents that its masters will accept."""
-    if not (cluster.vault and any("mesos" in step.stage.components for step in steps)):
+    if not (cluster.vault and _includes(steps, "mesos")):
         return cluster
     facts = seen | run.facts
     if any(host.has(Role.AGENT) and not facts[host.name].mesos.logins.uses_own for host in run.alive):
@@ -173,7 +186,7 @@ def _with_secret_keys(
 ) -> Cluster:
     """The cluster with the keys of its apps' secrets. One is generated only if no Marathon that answers has any."""
     cluster = secret_key_file.completed(cluster, seen | run.facts, store=store)
-    configures = any("marathon" in step.stage.components for step in steps) and uses_secret_keys(cluster)
+    configures = _includes(steps, "marathon") and uses_secret_keys(cluster)
     if cluster.secret_keys or not configures or not any(host.has(Role.MARATHON) for host in run.alive):
         return cluster
     others = [host for host in cluster.with_role(Role.MARATHON) if host.name not in {*seen, *run.report.hosts}]
@@ -199,7 +212,7 @@ def _check_safety(
     return seen
 
 
-def _keep_secrets(run: Run, steps: Sequence[Step], *, store: bool, accepted: Collection[str]) -> None:
+def _keep_vault(run: Run, steps: Sequence[Step], *, store: bool, accepted: Collection[str]) -> None:
     """Store the certificates and passwords before a host gets them."""
     cluster, components = run.cluster, {name for step in steps for name in step.stage.components}
     if not (cluster.vault and run.alive and components & {"zookeeper", "mesos", "marathon"}):

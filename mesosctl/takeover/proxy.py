@@ -5,7 +5,7 @@ from __future__ import annotations
 import ipaddress
 import re
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from mesosctl.model import NoProxy, Role
@@ -42,11 +42,9 @@ def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
     addresses = [setting for setting in every if setting.kind != "no"]
     if not addresses:
         return
-    chosen: dict[str, str] = {}
-    for kind in ("http", "https", "ftp"):
-        if values := [setting.value for setting in addresses if setting.kind == kind]:
-            chosen[kind] = Counter(values).most_common(1)[0][0]
-            draft.values.setdefault("proxy", {})[kind] = _without_login(chosen[kind])
+    chosen = _most_common(addresses)
+    for kind, address in chosen.items():
+        draft.values.setdefault("proxy", {})[kind] = _without_login(address)
     _login(chosen, found, draft)
     _exceptions([setting.value for setting in every if setting.kind == "no"], draft)
     tools = {setting.tool for setting in addresses}
@@ -55,19 +53,33 @@ def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
     if off := {tool: False for tool in (*TOOLS, "sudo") if tool not in tools}:
         draft.values["proxy"]["tools"] = off
     for host, settings in found.items():
-        for tool, kind, value in settings:
-            if kind in chosen and value != chosen[kind]:
-                draft.remark(
-                    host,
-                    f"{tool} uses the proxy {_without_login(value)}, the inventory has one for all tools and hosts",
-                )
-        own = tools - {"sudo"} - {setting.tool for setting in settings}
-        if Role.AGENT not in draft.hosts[host]["roles"]:
-            own.discard("docker")
-        if own:
-            draft.remark(
-                host, f"no proxy is set there for {', '.join(sorted(own))}: bootstrap will set it, as on other hosts"
-            )
+        _remark_other_proxies(host, settings, chosen, draft)
+        _remark_unset_tools(host, settings, tools, draft)
+
+
+def _most_common(addresses: Sequence[FoundSetting]) -> dict[str, str]:
+    """The proxy that most files have, by scheme."""
+    chosen = {}
+    for kind in ("http", "https", "ftp"):
+        if values := [setting.value for setting in addresses if setting.kind == kind]:
+            chosen[kind] = Counter(values).most_common(1)[0][0]
+    return chosen
+
+
+def _remark_other_proxies(host: str, settings: Sequence[FoundSetting], chosen: Mapping[str, str], draft: Draft) -> None:
+    for tool, kind, value in settings:
+        if kind in chosen and value != chosen[kind]:
+            proxy = _without_login(value)
+            draft.remark(host, f"{tool} uses the proxy {proxy}, the inventory has one for all tools and hosts")
+
+
+def _remark_unset_tools(host: str, settings: Sequence[FoundSetting], tools: set[str], draft: Draft) -> None:
+    unset = tools - {"sudo"} - {setting.tool for setting in settings}
+    if Role.AGENT not in draft.hosts[host]["roles"]:
+        unset.discard("docker")
+    if unset:
+        names = ", ".join(sorted(unset))
+        draft.remark(host, f"no proxy is set there for {names}: bootstrap will set it, as on other hosts")
 
 
 def _settings(survey: Survey) -> Iterator[FoundSetting]:
@@ -79,20 +91,32 @@ def _settings(survey: Survey) -> Iterator[FoundSetting]:
         if tool == "maven":
             yield from _maven(text)
         elif tool == "git":
-            for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
-                yield FoundSetting(tool, "http", _address(match[1]))
+            yield from _git(text)
         elif tool == "packages":
-            for match in APT.finditer(text):
-                yield FoundSetting(tool, match[1].lower(), _address(match[2]))
-            for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):
-                yield FoundSetting(tool, "http", _address(match[1]))
+            yield from _apt_and_dnf(text)
+        elif path.endswith("daemon.json"):
+            yield from _assignments(tool, text.replace("-proxy", "_proxy"))
         else:
-            if path.endswith("daemon.json"):
-                text = text.replace("-proxy", "_proxy")
-            for match in ASSIGNED.finditer(text):
-                kind = match[1].lower()
-                if "$" not in match[2]:
-                    yield FoundSetting(tool, kind, match[2] if kind == "no" else _address(match[2]))
+            yield from _assignments(tool, text)
+
+
+def _git(text: str) -> Iterator[FoundSetting]:
+    for match in re.finditer(r"^\s*proxy\s*=\s*(\S+)", text, re.MULTILINE):
+        yield FoundSetting("git", "http", _address(match[1]))
+
+
+def _apt_and_dnf(text: str) -> Iterator[FoundSetting]:
+    for match in APT.finditer(text):
+        yield FoundSetting("packages", match[1].lower(), _address(match[2]))
+    for match in re.finditer(r"^proxy\s*=\s*(\S+)", text, re.MULTILINE):
+        yield FoundSetting("packages", "http", _address(match[1]))
+
+
+def _assignments(tool: str, text: str) -> Iterator[FoundSetting]:
+    for match in ASSIGNED.finditer(text):
+        kind, value = match[1].lower(), match[2]
+        if "$" not in value:  # otherwise it refers to another variable
+            yield FoundSetting(tool, kind, value if kind == "no" else _address(value))
 
 
 def _maven(text: str) -> Iterator[FoundSetting]:

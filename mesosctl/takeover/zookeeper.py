@@ -42,35 +42,43 @@ def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Sets the keys below `zookeeper`. `surveys` are those of the hosts with a server, by name."""
     if not surveys:
         return
-    found = {}
-    for host, survey in surveys.items():
-        own = {**DEFAULTS, **settings(survey)}
-        for name in [name for name in own if SERVERS.fullmatch(name)]:
-            value = own.pop(name)
-            if not name.startswith("server.") or "observer" in value:
-                draft.remark(host, f"{name}={value}: mesosctl has neither observers nor groups of servers")
-        if own.get("clientPortAddress", "").strip("[]") in survey.names():
-            address = own.pop("clientPortAddress")
-            draft.remark(host, f"ZooKeeper listens on {address} only; the inventory has no such setting for one host")
-        found[host] = own
+    by_host = {host: _shared_settings(host, survey, draft) for host, survey in surveys.items()}
     _ports(surveys, draft)
-    agreed = draft.agree(found, "zoo.cfg")
-    admin = agreed.pop("admin.serverPort", "8080"), agreed.pop("admin.enableServer", "")
-    if admin[1] == "true" and admin[0] != "0":
-        draft.set(("zookeeper", "admin_port"), plain(admin[0]))
+    agreed = draft.agree(by_host, "zoo.cfg")
+    admin_port, has_admin_server = agreed.pop("admin.serverPort", "8080"), agreed.pop("admin.enableServer", "")
+    if has_admin_server == "true" and admin_port != "0":
+        draft.set(("zookeeper", "admin_port"), plain(admin_port))
     for name, value in agreed.items():
-        place = OWNED_ZOOKEEPER.get(name, "")
-        if name == "4lw.commands.whitelist":
-            draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
-        elif place.startswith("zookeeper."):
-            draft.set(tuple(place.split(".")), value.rstrip("/") if value.startswith("/") else plain(value))
-        elif holds_secret(name, value):
-            draft.remark("", f"zoo.cfg has a secret in {name}: write it to a file, and name that with {name}Path")
-        elif place:
-            draft.remark("", f"{name}={value}: the servers follow from {place}")
-        else:
-            draft.set(("zookeeper", "settings", name), plain(value))
+        _declare(name, value, draft)
     _process(surveys, draft)
+
+
+def _shared_settings(host: str, survey: Survey, draft: Draft) -> dict[str, str]:
+    """A server's settings, without the members of the ensemble and its own address."""
+    own = {**DEFAULTS, **settings(survey)}
+    for name in [name for name in own if SERVERS.fullmatch(name)]:
+        value = own.pop(name)
+        if not name.startswith("server.") or "observer" in value:
+            draft.remark(host, f"{name}={value}: mesosctl has neither observers nor groups of servers")
+    if own.get("clientPortAddress", "").strip("[]") in survey.names():
+        address = own.pop("clientPortAddress")
+        draft.remark(host, f"ZooKeeper listens on {address} only; the inventory has no such setting for one host")
+    return own
+
+
+def _declare(name: str, value: str, draft: Draft) -> None:
+    """Put a setting of zoo.cfg at its place in the inventory, or remark why it has none."""
+    place = OWNED_ZOOKEEPER.get(name, "")
+    if name == "4lw.commands.whitelist":
+        draft.set(("zookeeper", "commands"), tuple(word.strip() for word in value.split(",")))
+    elif place.startswith("zookeeper."):
+        draft.set(tuple(place.split(".")), value.rstrip("/") if value.startswith("/") else plain(value))
+    elif holds_secret(name, value):
+        draft.remark("", f"zoo.cfg has a secret in {name}: write it to a file, and name that with {name}Path")
+    elif place:
+        draft.remark("", f"{name}={value}: the servers follow from {place}")
+    else:
+        draft.set(("zookeeper", "settings", name), plain(value))
 
 
 def _ports(surveys: Mapping[str, Survey], draft: Draft) -> None:

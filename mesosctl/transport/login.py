@@ -300,32 +300,40 @@ class SshLogin:
 
     def authenticate(self, transport: SshProtocol) -> Any:
         """Log in, or raise TransportError with the cause authentication or passphrase."""
-        user = self.endpoint.user
         try:
-            for candidate in self.keyring.candidates(self.endpoint, self.problems):
-                self.tried.append(candidate.label)
-                try:
-                    more = transport.auth_publickey(user, candidate.key)
-                except BadAuthenticationType:
-                    break
-                except AuthenticationException as error:
-                    if not transport.is_active():
-                        raise
-                    if "agree on a pubkey algorithm" in str(error):
-                        self.problems.append(f"{candidate.label} needs SHA-1 signatures, which are no longer accepted")
-                    continue
-                if not more:
-                    self.keyring.accepted(candidate.key)
-                    return []
-                break
-            if self.endpoint.password is not None:
-                self.tried.append("password")
-                if not transport.auth_password(user, self.endpoint.password.reveal()):
-                    return []
+            if self._with_keys(transport) or self._with_password(transport):
+                return []
         except AuthenticationException as error:
             if "timeout" in str(error).lower():
                 raise
         raise self._refusal(transport)
+
+    def _with_keys(self, transport: SshProtocol) -> bool:
+        """Whether a key was enough to log in. The server may accept one and still want a password."""
+        for candidate in self.keyring.candidates(self.endpoint, self.problems):
+            self.tried.append(candidate.label)
+            try:
+                further_methods = transport.auth_publickey(self.endpoint.user, candidate.key)
+            except BadAuthenticationType:
+                return False
+            except AuthenticationException as error:
+                if not transport.is_active():
+                    raise
+                if "agree on a pubkey algorithm" in str(error):
+                    self.problems.append(f"{candidate.label} needs SHA-1 signatures, which are no longer accepted")
+                continue
+            if further_methods:
+                return False
+            self.keyring.accepted(candidate.key)
+            return True
+        return False
+
+    def _with_password(self, transport: SshProtocol) -> bool:
+        if self.endpoint.password is None:
+            return False
+        self.tried.append("password")
+        further_methods = transport.auth_password(self.endpoint.user, self.endpoint.password.reveal())
+        return not further_methods
 
     def _refusal(self, transport: SshProtocol) -> TransportError:
         allowed: list[str] = []

@@ -239,8 +239,12 @@ class SshConfiguration:
                 fix=f"use its full path, because only OpenSSH can evaluate {self.beyond.directive} at "
                 f"{self.beyond.where}",
             )
-        words = [*(("-l", user) if user else ()), *(("-p", str(port)) if port else ())]
-        command = [program, "-F", str(self.file.absolute()), "-T", "-G", *words, "--", name]
+        command = [program, "-F", str(self.file.absolute()), "-T", "-G"]
+        if user:
+            command += ["-l", user]
+        if port:
+            command += ["-p", str(port)]
+        command += ["--", name]
         try:
             done = subprocess.run(
                 command, stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace", timeout=SECONDS
@@ -254,16 +258,20 @@ class SshConfiguration:
             ) from None
         if done.returncode != 0:
             raise self._refused(done.stderr.splitlines(), name, host)
+        return self._settings(self._configured(done.stdout, user), name, port)
+
+    def _configured(self, printed: str, user: str | None) -> dict[str, list[str]]:
+        """The values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the user."""
         found: dict[str, list[str]] = {}
         keys = self._written("identityfile")  # it lists its default keys if the configuration names none
-        for keyword, _, value in (line.partition(" ") for line in done.stdout.splitlines()):
+        for keyword, _, value in (line.partition(" ") for line in printed.splitlines()):
             if keyword in KNOWN_HOSTS and not self._written(keyword):
                 continue
             if keyword in SINGLE | LISTS and (keyword != "identityfile" or value in keys):
                 found.setdefault(keyword, []).append(value)
         if not user and found["user"] == [_me().pw_name] and found["user"][0] not in self._written("user"):
             del found["user"]  # the user who runs this, because the configuration names none
-        return self._settings(found, name, port)
+        return found
 
     def _refused(self, said: list[str], name: str, host: str) -> MesosctlError:
         """Why `ssh -G` failed: for all hosts, or for this one."""
@@ -298,18 +306,23 @@ class SshConfiguration:
                 elif keyword == "include":
                     for name in self._included(words, file, where):
                         self._read(name, conditions, depth + 1)
-                elif keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
-                    self._leave(where, "CanonicalizeHostname")
-                elif keyword in KNOWN_HOSTS:
-                    self.lines.append(Line(conditions, keyword, value))
-                elif keyword in SINGLE | LISTS:
-                    if len(words) > 1:
-                        raise Unreadable(f"{keyword} has more than one value")
-                    self.lines.append(Line(conditions, keyword, _port(words[0]) if keyword == "port" else words[0]))
+                else:
+                    self._note(conditions, keyword, value, words, where)
             except BadLine:
                 raise
             except Unreadable as error:
                 raise BadLine(f"{where}: {error}") from None
+
+    def _note(self, conditions: tuple[Condition, ...], keyword: str, value: str, words: list[str], where: str) -> None:
+        """Keep a setting if mesosctl uses it. `words` are those of its `value`."""
+        if keyword == "canonicalizehostname" and words[0].lower() not in ("no", "false"):
+            self._leave(where, "CanonicalizeHostname")
+        elif keyword in KNOWN_HOSTS:
+            self.lines.append(Line(conditions, keyword, value))
+        elif keyword in SINGLE | LISTS:
+            if len(words) > 1:
+                raise Unreadable(f"{keyword} has more than one value")
+            self.lines.append(Line(conditions, keyword, _port(words[0]) if keyword == "port" else words[0]))
 
     def _match(self, text: str, where: str) -> Iterator[Condition]:
         words = [word for word in re.split(r"[\s=]+", text) if word]

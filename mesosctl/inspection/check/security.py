@@ -30,7 +30,7 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResu
     for check, gaps, otherwise in (
         ("hardening-keys", _options(cluster), "all options of `hardening` are on"),
         ("mixed-roles", _mixed_hosts(cluster), "no host runs both tasks and servers"),
-        ("agent-secrets", _agent_secrets(cluster, facts), "agent-only hosts hold nothing but their own identity"),
+        ("agent-secrets", _agent_credentials(cluster, facts), "agent-only hosts hold nothing but their own identity"),
     ):
         results = [
             CheckResult(check=check, host="", severity=CheckSeverity.WARNING, message=gap.message, fix=gap.fix)
@@ -59,30 +59,47 @@ def _separation_of_tasks(hardening: Hardening) -> Iterator[Gap]:
 
 def _options(cluster: Cluster) -> Iterator[Gap]:
     """One gap for each key of `hardening` that is off, or cannot have its full effect."""
-    hardening, granted = cluster.hardening, cluster.mesos.authentication
-    if hardening.admin_credentials is None and granted:
+    yield from _administrators(cluster)
+    yield from _zookeeper_root(cluster)
+    yield from _accounts_of_tasks(cluster)
+    if cluster.distribution == "bundled":
+        yield from _separation_of_tasks(cluster.hardening)
+    if cluster.with_role(Role.MONITORING) and not cluster.hardening.protect_monitoring:
+        yield Gap("Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring"))
+    yield from _node_key(cluster)
+
+
+def _administrators(cluster: Cluster) -> Iterator[Gap]:
+    granted = cluster.mesos.authentication
+    if cluster.hardening.admin_credentials is None and granted:
         admins = [name for name in granted.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"]
         yield Gap(
             "every credential of mesos.authentication.credentials is an administrator's, even a framework's"
             + (f": {host_list(admins, _WIDTH)}" if admins else ""),
             _opt_in("admin_credentials", "[]") + "; list the credentials of people in it",
         )
+
+
+def _zookeeper_root(cluster: Cluster) -> Iterator[Gap]:
     if cluster.with_role(Role.ZOOKEEPER):
         is_open = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
         if cluster.distribution != "bundled":
             yield Gap(f"{is_open}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd")
-        elif not hardening.protect_zookeeper_root:
+        elif not cluster.hardening.protect_zookeeper_root:
             yield Gap(is_open, _opt_in("protect_zookeeper_root"))
+
+
+def _accounts_of_tasks(cluster: Cluster) -> Iterator[Gap]:
+    hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
         yield Gap("apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}")
     if not hardening.group_users and cluster.distribution == "bundled":
         shared = "the commands of all groups share an account, and can read each other's secrets"
         yield Gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
-    if cluster.distribution == "bundled":
-        yield from _separation_of_tasks(hardening)
-    if cluster.with_role(Role.MONITORING) and not hardening.protect_monitoring:
-        yield Gap("Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring"))
-    if not hardening.restrict_node_key:
+
+
+def _node_key(cluster: Cluster) -> Iterator[Gap]:
+    if not cluster.hardening.restrict_node_key:
         yield Gap("the nodes' SSH key on the masters opens a root shell on every host", _opt_in("restrict_node_key"))
     elif not all(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
         yield Gap(
@@ -99,7 +116,7 @@ def _mixed_hosts(cluster: Cluster) -> Iterator[Gap]:
         )
 
 
-def _agent_secrets(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Gap]:
+def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Gap]:
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
     if not logins.are_used(cluster):

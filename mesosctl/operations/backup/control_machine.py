@@ -227,7 +227,9 @@ def _edited(
     if not path.exists():
         yield ImportedFile(path, file, f"{what}: new")
     elif (present := path.read_bytes()) != file.content and (is_news or is_damaged or not present):
-        yield ImportedFile(path, file, _replaced(path, what, "replaced" if is_news else "damaged, and replaced"), True)
+        yield ImportedFile(
+            path, file, _replaced(path, what, "replaced" if is_news else "damaged, and replaced"), keeps=True
+        )
 
 
 def _replaced(path: Path, what: str, how: str) -> str:
@@ -270,50 +272,66 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
         elif path != state.secrets and path.read_bytes() != file.content:
             yield ImportedFile(path, file, f"{what}: replaced")
         elif path == state.secrets and merged != ours:
-            yield ImportedFile(path, file, _replaced(path, what, "replaced" if ours else "damaged, and replaced"), True)
+            yield ImportedFile(
+                path, file, _replaced(path, what, "replaced" if ours else "damaged, and replaced"), keeps=True
+            )
 
 
 def _state(contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
+    """Everything in the state folder but the vault."""
     state = ClusterState(state_home() / contents.cluster)
     theirs = dict(contents.state)
-    replaced = _lines(state.replaced_keys) | dict.fromkeys(_text(theirs, state.replaced_keys.name).splitlines())
-    revoked = {key_of(line) for line in replaced}
+    revoked = {key_of(line) for line in _merged_lines(state.replaced_keys, _text(theirs, state.replaced_keys.name))}
     for private, public, what in (
         (state.operator_key, state.operator_public, "operator's key"),
         (state.node_key, state.node_public, "nodes' key"),
     ):
         family = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
-        mine = key_of("\n".join(_lines(public)))
-        usable = private.name in family and key_of(_text(family, public.name).strip()) not in revoked
-        is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
-        if usable and (not private.exists() or is_damaged or mine in revoked):
-            for name, file in sorted(family.items()):
-                yield ImportedFile(state.folder / name, file, what, is_damaged and name == private.name)
+        yield from _ssh_key(private, public, family, revoked, what)
     for name, file in theirs.items():
-        path = state.folder / name
-        if name in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
-            continue
-        if not path.exists():
-            yield ImportedFile(path, file, _described(name, file.content.decode(errors="replace").splitlines()))
-            continue
-        if name == state.secret_keys.name:
-            yield from _secret_keys(path, file)
-            continue
-        if name == state.users.name:
-            yield from _users(path, file)
-            continue
-        if name == state.replaced_keys.name:
-            lines = list(replaced)
-        elif name == state.audit.name:
-            lines = sorted(_lines(path) | dict.fromkeys(_text(theirs, name).splitlines()), key=_time)
-        elif name == state.known_hosts.name:
-            lines = _known_hosts(path, file, is_newer=has_newer_hosts)
-        else:
-            continue  # the record of an operation in progress on this machine
-        present = list(_lines(path))
-        if added := [line for line in lines if line not in present]:
-            merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
-            yield ImportedFile(path, merged, _described(name, added), keeps=not set(present) <= set(lines))
+        if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
+            yield from _state_file(state, name, file, has_newer_hosts=has_newer_hosts)
+
+
+def _ssh_key(
+    private: Path, public: Path, family: dict[str, BackupFile], revoked: Collection[str], what: str
+) -> Iterator[ImportedFile]:
+    """The `family` of files of the backup's key, if this machine's key is missing, damaged or has been replaced."""
+    mine = key_of("\n".join(_lines(public)))
+    is_usable = private.name in family and key_of(_text(family, public.name).strip()) not in revoked
+    is_damaged = private.exists() and not _content(private).rstrip().endswith(b"PRIVATE KEY-----")
+    if is_usable and (not private.exists() or is_damaged or mine in revoked):
+        for name, file in sorted(family.items()):
+            yield ImportedFile(private.parent / name, file, what, keeps=is_damaged and name == private.name)
+
+
+def _state_file(state: ClusterState, name: str, file: BackupFile, *, has_newer_hosts: bool) -> Iterator[ImportedFile]:
+    """Files that both machines have are merged. Any other is the record of an operation in progress here, and stays."""
+    path, text = state.folder / name, file.content.decode(errors="replace")
+    if not path.exists():
+        yield ImportedFile(path, file, _described(name, text.splitlines()))
+    elif name == state.secret_keys.name:
+        yield from _secret_keys(path, file)
+    elif name == state.users.name:
+        yield from _users(path, file)
+    elif name == state.replaced_keys.name:
+        yield from _with_lines(path, _merged_lines(path, text))
+    elif name == state.audit.name:
+        yield from _with_lines(path, sorted(_merged_lines(path, text), key=_time))
+    elif name == state.known_hosts.name:
+        yield from _with_lines(path, _known_hosts(path, file, is_newer=has_newer_hosts))
+
+
+def _merged_lines(path: Path, theirs: str) -> list[str]:
+    return list(_lines(path) | dict.fromkeys(theirs.splitlines()))
+
+
+def _with_lines(path: Path, lines: list[str]) -> Iterator[ImportedFile]:
+    """The file with these lines, unless it already has them all. A copy is kept if it loses any."""
+    present = _lines(path)
+    if added := [line for line in lines if line not in present]:
+        merged = BackupFile("".join(f"{line}\n" for line in lines).encode(), time.time())
+        yield ImportedFile(path, merged, _described(path.name, added), keeps=not set(present) <= set(lines))
 
 
 def _users(path: Path, file: BackupFile) -> Iterator[ImportedFile]:
@@ -345,7 +363,10 @@ def _described(name: str, added: list[str]) -> str:
         "replaced_keys": ("key that was replaced", "keys that were replaced"),
         "audit.jsonl": ("record of the audit log", "records of the audit log"),
     }.get(name)
-    return f"{number} {words[number != 1]}" if words else "note"
+    if not words:
+        return "note"
+    one, several = words
+    return f"{number} {one if number == 1 else several}"
 
 
 def _known_hosts(path: Path, file: BackupFile, *, is_newer: bool) -> list[str]:

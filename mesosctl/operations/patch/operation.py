@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.clients import workloads
@@ -17,6 +17,7 @@ from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.operations.refusals import refuse
 from mesosctl.tasks.refusal import Refusal
+from mesosctl.tasks.status import HostStatus
 from mesosctl.text import host_list, plural
 
 
@@ -44,25 +45,21 @@ class Patch(Operation[PatchPlan, Patched]):
         self.action = "patch" if self.with_updates else "reboot"
 
     def plan(self, context: Context) -> PatchPlan:
-        with context.run() as run:
-            run.gather()
-            by_host = needs.gather(run, run.facts, with_updates=self.with_updates)
-        expect(run.report, "nothing was changed. To skip that host, select the others with --limit")
-        is_resumed = any(each.is_requested or each.drained_by == self.action for each in by_host.values())
+        by_host = self._gather_needs(context)
+        is_resumed = any(need.is_requested or need.drained_by == self.action for need in by_host.values())
         if not self.with_updates:
-            by_host = {name: _for_reboot(each, is_resumed) for name, each in by_host.items()}
+            by_host = {name: _for_reboot(need, is_resumed) for name, need in by_host.items()}
         hosts = [host for host in context.limit.hosts if by_host[host.name].any or by_host[host.name].unread]
-        with context.on(*_servers(context)).run() as run:
-            statuses = {host.host: host for host in status.gather(run).hosts}
-        broken = [name for name, host in statuses.items() if not status.works(host)]
-        if hosts and broken:
-            what = "is not working, so the cluster may not survive the reboot of another server"
-            fix = "repair it first: `mesosctl doctor` says how"
-            refuse([Refusal(id="server-down", where=", ".join(broken), what=what, fix=fix)])
+
+        statuses = _server_statuses(context)
+        if hosts:
+            _refuse_broken_servers(statuses)
+
         occupancy = _occupancy(context, hosts)
         turns = [Turn(host=host, needs=by_host[host.name], moves=occupancy.moves(host)) for host in hosts]
-        refuse((refusal for each in turns for refusal in each.refusals()), context.accepted, command=self.action)
-        turns = planning.in_order([each for each in turns if each.needs.any], statuses)
+        self._refuse_unsafe(turns, context)
+        turns = planning.in_order([planned for planned in turns if planned.needs.any], statuses)
+
         question = f"{self.action.capitalize()} {plural(len(turns), 'host')} of {context.cluster.name}?"
         size = batches.largest(context.cluster.hosts, context.options.parallel)
         return PatchPlan(pending=bool(turns), question=question, turns=turns, is_resumed=is_resumed, batch_size=size)
@@ -73,28 +70,65 @@ class Patch(Operation[PatchPlan, Patched]):
         return Impact(interrupted={app for moves in planned for app in moves.killed})
 
     def apply(self, plan: PatchPlan, context: Context) -> Patched:
-        servers, rebooted = _servers(context), []
         if not self.with_updates and not plan.is_resumed:
-            turn.quietly(context.on(*(each.host for each in plan.turns)), turn.REQUEST)
+            turn.quietly(context.on(*(planned.host for planned in plan.turns)), turn.REQUEST)
+        rebooted: list[str] = []
+        for batch, done in self._batches(plan, context):
+            names = host_list([host.name for host in batch.hosts], 80)
+            context.events.say(f"\n{names} ({_places(done, len(batch.hosts))} of {len(plan.turns)})")
+            rebooted += self._take(batch, context)
+            context.events.say(f"{names} {'are' if len(batch.hosts) > 1 else 'is'} back in service")
+        return Patched(rebooted=rebooted)
+
+    def _gather_needs(self, context: Context) -> dict[str, needs.Needs]:
+        with context.run() as run:
+            run.gather()
+            by_host = needs.gather(run, run.facts, with_updates=self.with_updates)
+        expect(run.report, "nothing was changed. To skip that host, select the others with --limit")
+        return by_host
+
+    def _refuse_unsafe(self, turns: Sequence[Turn], context: Context) -> None:
+        refuse((refusal for planned in turns for refusal in planned.refusals()), context.accepted, command=self.action)
+
+    def _batches(self, plan: PatchPlan, context: Context) -> Iterator[tuple[turn.Batch, int]]:
+        """Each batch, and how many hosts came before it. It is chosen only once all servers work again."""
         pending = list(plan.turns)
         while pending:
-            current = turn.wait_until_working(context, servers, self.timeout)
+            current = turn.wait_until_working(context, _servers(context), self.timeout)
             done = len(plan.turns) - len(pending)
             if done:  # leaders may have changed
                 pending = planning.remaining(pending, {host.host: host for host in current.hosts})
-            occupancy = _occupancy(context, [each.host for each in pending])  # earlier turns have moved tasks
-            size = plan.batch_size if done else 1
+            occupancy = _occupancy(context, [waiting.host for waiting in pending])  # earlier turns have moved tasks
+            size = plan.batch_size if done else 1  # the first host is the canary
             batch = turn.Batch(context, batches.next_batch(pending, size, occupancy), self.timeout)
-            names = [host.name for host in batch.hosts]
-            pending = [each for each in pending if each.host.name not in names]
-            places = f"{done + 1}" + f" to {done + len(names)}" * (len(names) > 1)
-            context.events.say(f"\n{host_list(names, 80)} ({places} of {len(plan.turns)})")
-            # Other runs must find the servers locked, however long this one takes.
-            context.survey([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
-            refuse((why for each in batch.turns for why in each.refusals()), context.accepted, command=self.action)
-            rebooted += batch.take(servers)
-            context.events.say(f"{host_list(names, 80)} {'are' if len(names) > 1 else 'is'} back in service")
-        return Patched(rebooted=rebooted)
+            chosen = {host.name for host in batch.hosts}
+            pending = [waiting for waiting in pending if waiting.host.name not in chosen]
+            yield batch, done
+
+    def _take(self, batch: turn.Batch, context: Context) -> list[str]:
+        """Returns the names of the hosts that were rebooted."""
+        servers = _servers(context)
+        # Other runs must find the servers locked, however long this one takes.
+        context.survey([*batch.hosts, *(host for host in servers if host in context.limit.hosts)])
+        self._refuse_unsafe(batch.turns, context)
+        return batch.take(servers)
+
+
+def _places(done: int, count: int) -> str:
+    """`4` or `4 to 6`: the places of the next hosts in the order."""
+    return f"{done + 1} to {done + count}" if count > 1 else str(done + 1)
+
+
+def _server_statuses(context: Context) -> dict[str, HostStatus]:
+    with context.on(*_servers(context)).run() as run:
+        return {host.host: host for host in status.gather(run).hosts}
+
+
+def _refuse_broken_servers(statuses: Mapping[str, HostStatus]) -> None:
+    if broken := [name for name, host in statuses.items() if not status.works(host)]:
+        what = "is not working, so the cluster may not survive the reboot of another server"
+        fix = "repair it first: `mesosctl doctor` says how"
+        refuse([Refusal(id="server-down", where=", ".join(broken), what=what, fix=fix)])
 
 
 def _servers(context: Context) -> list[Host]:

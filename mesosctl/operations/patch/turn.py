@@ -85,9 +85,8 @@ class Batch:
             self.context.events.say(f"{turn.host.name}: rebooting ({current[turn.host.name].reboot})")
         if rebooting:
             self._reboot([turn.host for turn in rebooting])
-        wait_until_working(
-            self.context, list({each.name: each for each in (*self.hosts, *servers)}.values()), self.timeout
-        )
+        must_work = {host.name: host for host in (*self.hosts, *servers)}
+        wait_until_working(self.context, list(must_work.values()), self.timeout)
         current = self._needs(self.hosts)
         if drained := [host for host in self.hosts if current[host.name].drained_by]:
             self._undrain(drained)
