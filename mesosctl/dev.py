@@ -78,8 +78,8 @@ def recorded() -> DevCluster | None:
 
 def running() -> DevCluster | None:
     """The cluster that runs on this machine for this user."""
-    found = recorded()
-    return found if found and any(found.alive(program) for program in found.processes) else None
+    cluster = recorded()
+    return cluster if cluster and any(cluster.alive(program) for program in cluster.processes) else None
 
 
 def refuse_second() -> None:
@@ -255,15 +255,15 @@ def _wait_until_ready(cluster: DevCluster) -> None:
 def _get(url: str) -> Mapping[str, object]:
     try:
         with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
-            found: Mapping[str, object] = json.load(answer)
-            return found
+            document: Mapping[str, object] = json.load(answer)
+            return document
     except (OSError, ValueError, urllib.error.URLError):
         return {}
 
 
 def _ports() -> dict[str, int]:
     """The usual port of each program, or a free one if that is taken."""
-    found, held = {}, []
+    ports, held = {}, []
     for program, usual in PORTS.items():
         for port in (usual, 0):
             listener = socket.socket()
@@ -271,11 +271,11 @@ def _ports() -> dict[str, int]:
             held.append(listener)
             with suppress(OSError):
                 listener.bind((ADDRESS, port))
-                found[program] = listener.getsockname()[1]
+                ports[program] = listener.getsockname()[1]
                 break
     for listener in held:
         listener.close()
-    return found
+    return ports
 
 
 def _signal(process: int, number: int) -> None:

@@ -21,9 +21,9 @@ def frozen(*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
     def define(declared: type[Kind]) -> type[Kind]:
         declared.__doc__ = declared.__doc__ or declared.__name__  # or Python makes one from the signature
         made: Any = dataclass(slots=True, kw_only=kw_only, init=False, eq=False, repr=False)(declared)
-        significant = [each for each in fields(made) if each.compare]
-        compared = attrgetter("__class__", *(each.name for each in significant))
-        hashed = attrgetter("__class__", *(each.name for each in significant if each.hash is not False))
+        significant = [member for member in fields(made) if member.compare]
+        compared = attrgetter("__class__", *(member.name for member in significant))
+        hashed = attrgetter("__class__", *(member.name for member in significant if member.hash is not False))
 
         def first_init(self: object, /, *args: object, **kwargs: object) -> None:
             made.__init__ = _compile_init(made)
@@ -45,19 +45,19 @@ def frozen(*, kw_only: bool = False) -> Callable[[type[Kind]], type[Kind]]:
 def _compile_init(kind: type[Any]) -> Any:
     scope: dict[str, Any] = {"_set": object.__setattr__, "_missing": MISSING}
     positional, keywords, body = ["self"], list[str](), []
-    for each in fields(kind):
-        value, default = each.name, ""
-        if each.default_factory is not MISSING:
-            scope[f"_new_{each.name}"], default = each.default_factory, "=_missing"
-            value = f"_new_{each.name}()" + (f" if {value} is _missing else {value}" if each.init else "")
-        elif each.default is not MISSING:
-            scope[f"_default_{each.name}"], default = each.default, f"=_default_{each.name}"
-            value = value if each.init else f"_default_{each.name}"
-        elif not each.init:
+    for member in fields(kind):
+        value, default = member.name, ""
+        if member.default_factory is not MISSING:
+            scope[f"_new_{member.name}"], default = member.default_factory, "=_missing"
+            value = f"_new_{member.name}()" + (f" if {value} is _missing else {value}" if member.init else "")
+        elif member.default is not MISSING:
+            scope[f"_default_{member.name}"], default = member.default, f"=_default_{member.name}"
+            value = value if member.init else f"_default_{member.name}"
+        elif not member.init:
             continue
-        if each.init:
-            (keywords if each.kw_only else positional).append(each.name + default)
-        body.append(f"_set(self, {each.name!r}, {value})")
+        if member.init:
+            (keywords if member.kw_only else positional).append(member.name + default)
+        body.append(f"_set(self, {member.name!r}, {value})")
     body.append("self.__post_init__()" if hasattr(kind, "__post_init__") else "pass")
     parameters = [*positional, "*", *keywords] if keywords else positional
     exec(f"def __init__({', '.join(parameters)}): {'; '.join(body)}", scope)
@@ -66,7 +66,7 @@ def _compile_init(kind: type[Any]) -> Any:
 
 
 def _repr(self: Any) -> str:
-    shown = ", ".join(f"{each.name}={getattr(self, each.name)!r}" for each in fields(self) if each.repr)
+    shown = ", ".join(f"{member.name}={getattr(self, member.name)!r}" for member in fields(self) if member.repr)
     return f"{type(self).__qualname__}({shown})"
 
 

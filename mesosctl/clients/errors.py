@@ -88,7 +88,7 @@ def refused(body: dict[str, Any], where: str, sent: object = None) -> InvalidDef
 
 
 def _locked(deployments: Iterable[Any], where: str) -> Locked:
-    ids = [str(each.get("id")) for each in deployments if isinstance(each, dict)]
+    ids = [str(deployment.get("id")) for deployment in deployments if isinstance(deployment, dict)]
     return Locked(
         f"an earlier deployment is still in progress: {', '.join(ids)}",
         where=where,

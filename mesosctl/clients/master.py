@@ -124,12 +124,12 @@ class Master:
 
     def agent(self, host: Host) -> Agent:
         """The agent of a host. Raises MesosctlError if it is not registered."""
-        if found := self.find(host):
-            return found
+        if agent := self.find(host):
+            return agent
         raise MesosctlError(f"the agent of {host.name} is not registered", fix="mesosctl status shows its state")
 
     def agents(self) -> list[Agent]:
-        return [agent_from(each) for each in self._get("/slaves").get("slaves") or ()]
+        return [agent_from(document) for document in self._get("/slaves").get("slaves") or ()]
 
     def roster(self) -> AgentRoster:
         view = self._get("/slaves")
@@ -190,8 +190,12 @@ class Master:
 
     def strangers(self) -> list[str]:
         """Names of the frameworks that are connected and have shown no credential."""
-        found = self._get("/frameworks").get("frameworks") or ()
-        return sorted(str(each.get("name")) for each in found if each.get("active") and not each.get("principal"))
+        frameworks = self._get("/frameworks").get("frameworks") or ()
+        return sorted(
+            str(framework.get("name"))
+            for framework in frameworks
+            if framework.get("active") and not framework.get("principal")
+        )
 
     def deactivate(self, agent: Agent) -> None:
         self._call("DEACTIVATE_AGENT", agent)
@@ -225,8 +229,8 @@ class Master:
         _accepted(self._ask("POST", "/api/v1", {"type": kind, kind.lower(): {"agent_id": {"value": agent.id}}}), kind)
 
     def _get(self, path: str) -> Json:
-        found = _accepted(self._ask("GET", path), path, self._login_fix).json
-        return found if isinstance(found, dict) else {}
+        document = _accepted(self._ask("GET", path), path, self._login_fix).json
+        return document if isinstance(document, dict) else {}
 
     def _optional(self, path: str) -> Any:
         """The JSON of a route that not every master has or shows; otherwise None."""
@@ -274,7 +278,7 @@ def _accepted(answer: HttpAnswer, request: str, fix: str = _NO_SECRETS) -> HttpA
 
 def agent_of(host: Host, agents: Sequence[Agent]) -> Agent | None:
     # A host whose agent got a new id is listed twice for a while.
-    return max((each for each in agents if is_of(each, host)), key=lambda each: each.connected, default=None)
+    return max((agent for agent in agents if is_of(agent, host)), key=lambda agent: agent.connected, default=None)
 
 
 def is_of(agent: Agent, host: Host) -> bool:

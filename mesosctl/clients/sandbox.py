@@ -59,17 +59,17 @@ class Agents:
                 server.close()
                 if answer.status == 200:
                     scheme = url.partition("://")[0]
-                    return {each["id"]: f"{scheme}://{each['pid'].rpartition('@')[2]}" for each in _slaves(answer)}
+                    return {agent["id"]: f"{scheme}://{agent['pid'].rpartition('@')[2]}" for agent in _slaves(answer)}
             except (TransportError, ValueError):
                 continue
         return {}
 
 
 def _slaves(answer: HttpAnswer) -> Iterator[Json]:
-    found = answer.json
-    for each in found.get("slaves") or () if isinstance(found, dict) else ():
-        if isinstance(each, dict) and isinstance(each.get("id"), str) and isinstance(each.get("pid"), str):
-            yield each
+    document = answer.json
+    for agent in document.get("slaves") or () if isinstance(document, dict) else ():
+        if isinstance(agent, dict) and isinstance(agent.get("id"), str) and isinstance(agent.get("pid"), str):
+            yield agent
 
 
 class Tail:
@@ -95,23 +95,23 @@ class Tail:
             start = max(start - CHUNK, 0)
             data = self._all(start, min(start + CHUNK, size)) + data
         self._offset = start + len(data)
-        found = self._lines(data)
-        return found[-lines:] if lines else []
+        last_lines = self._lines(data)
+        return last_lines[-lines:] if lines else []
 
     def more(self) -> list[str]:
         """Complete lines since the last call. Raises SandboxError, TransportError."""
         if not self._path:
             self._path = f"{self._sandbox()}/{self._name}"
-        found: list[str] = []
+        lines: list[str] = []
         while True:
             size, data = self._read(self._offset, CHUNK)
             if size < self._offset:  # the file was begun anew
                 self._offset, self._rest = 0, ""
                 continue
             if not data:
-                return found
+                return lines
             self._offset += len(data)
-            found += self._lines(data)
+            lines += self._lines(data)
 
     def end(self) -> list[str]:
         """The incomplete last line."""
@@ -138,8 +138,8 @@ class Tail:
         answer = self._server.request("POST", "/api/v1", call)
         if answer.status == 404:
             return 0, b""
-        found = self._object(answer).get("read_file") or {}
-        return int(found.get("size", 0)), base64.b64decode(found.get("data") or "")
+        content = self._object(answer).get("read_file") or {}
+        return int(content.get("size", 0)), base64.b64decode(content.get("data") or "")
 
     def _sandbox(self) -> str:
         state = self._object(self._server.get("/state"))
@@ -159,12 +159,12 @@ class Tail:
                 fix="use --agent-user NAME or --agent-user NAME:env:VARIABLE",
             )
         try:
-            found = answer.json if answer.status == 200 else None
+            document = answer.json if answer.status == 200 else None
         except ValueError:
-            found = None
-        if not isinstance(found, dict):
+            document = None
+        if not isinstance(document, dict):
             raise SandboxError(f"does not answer as a Mesos agent (status {answer.status})", where=self._server.url)
-        return found
+        return document
 
 
 def _directory(executor: Json, task: str) -> str | None:
@@ -173,6 +173,6 @@ def _directory(executor: Json, task: str) -> str | None:
     if executor.get("id") == task:
         return directory
     tasks: Iterable[Json] = (
-        each for name in ("tasks", "queued_tasks", "completed_tasks") for each in executor.get(name) or ()
+        listed for name in ("tasks", "queued_tasks", "completed_tasks") for listed in executor.get(name) or ()
     )
-    return f"{directory}/tasks/{task}" if any(each.get("id") == task for each in tasks) else None
+    return f"{directory}/tasks/{task}" if any(listed.get("id") == task for listed in tasks) else None

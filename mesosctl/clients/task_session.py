@@ -56,10 +56,12 @@ def choose_instance(state: AppState, name: str | None) -> Instance:
     """The named instance, or else a running one: preferably current and healthy. Raises MesosctlError."""
     if name:
         return state.instance(name)
-    running = [each for each in state.instances if each.state == "TASK_RUNNING"]
+    running = [instance for instance in state.instances if instance.state == "TASK_RUNNING"]
     if not running:
         raise SessionError(f"{state.id} has no running instance")
-    return min(running, key=lambda each: (each.outdated, each.healthy is False, each.since, each.task))
+    return min(
+        running, key=lambda instance: (instance.outdated, instance.healthy is False, instance.since, instance.task)
+    )
 
 
 def choose_task(id: str, instance: Instance, container: str | None, running: Callable[[str], bool]) -> tuple[str, str]:
@@ -81,7 +83,9 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
     for framework in agent_state.get("frameworks") or ():
         for executor in framework.get("executors") or ():
             for task in executor.get("tasks") or ():
-                own = [(each.get("container_status") or {}).get("container_id") for each in task.get("statuses") or ()]
+                own = [
+                    (status.get("container_status") or {}).get("container_id") for status in task.get("statuses") or ()
+                ]
                 # The first status of a pod's task names its executor's container, whose user may be root.
                 if task.get("state") in ("TASK_RUNNING", "TASK_KILLING"):
                     newest = next(filter(None, reversed(own)), {"value": executor["container"]})
@@ -141,7 +145,7 @@ class TaskSession:
         self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
         if self._output.status != 200:
             refusal = self._agent.refusal(self._output.status, self._output.read())
-            reasons = (each for each in _CANNOT_RUN if refusal.what.endswith(f"{each}: {command[0]!r}"))
+            reasons = (known for known in _CANNOT_RUN if refusal.what.endswith(f"{known}: {command[0]!r}"))
             reason = next(reasons, None)
             raise CannotRunError(command[0], reason) if reason else refusal
 
@@ -160,8 +164,8 @@ class TaskSession:
 
         def records() -> Iterator[bytes]:
             yield _record(type="CONTAINER_ID", container_id=self._id)
-            for each in inputs:
-                yield _record(type="PROCESS_IO", process_io=_process_io(each))
+            for item in inputs:
+                yield _record(type="PROCESS_IO", process_io=_process_io(item))
 
         headers = {"Content-Type": _RECORDS, "Message-Content-Type": _JSON, "Accept": _JSON}
         try:

@@ -68,9 +68,9 @@ class Holdings:
         """The part that belongs to some apps and pods."""
         return replace(
             self,
-            tasks=tuple(each for each in self.tasks if is_selected(each.app)),
-            volumes=tuple(each for each in self.volumes if is_selected(each.app)),
-            trash=tuple(each for each in self.trash if is_selected(each.app)),
+            tasks=tuple(item for item in self.tasks if is_selected(item.app)),
+            volumes=tuple(item for item in self.volumes if is_selected(item.app)),
+            trash=tuple(item for item in self.trash if is_selected(item.app)),
         )
 
 
@@ -141,7 +141,7 @@ class Trash:
         return [replace(agent, trash=()) for agent in holdings.values()]
 
     def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
-        volumes = tuple(StoredVolume(**asdict(each)) for each in report.volumes)
+        volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
         plain = Holdings(report.host, report.tasks, volumes, error=report.error)
         if report.error or self._cluster.distribution != "bundled":
             return plain
@@ -151,7 +151,9 @@ class Trash:
             return plain
         except MesosctlError as error:
             return replace(plain, error=error)
-        volumes, trash = (tuple(_stored(report.host, each) for each in listing[key]) for key in ("volumes", "trash"))
+        volumes, trash = (
+            tuple(_stored(report.host, volume) for volume in listing[key]) for key in ("volumes", "trash")
+        )
         return replace(plain, volumes=volumes, trash=trash, retention=listing["retention"])
 
     def _ask(self, host: str, method: str, path: str, body: object = None) -> Json:

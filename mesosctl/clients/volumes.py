@@ -119,7 +119,7 @@ def report_of(host: str, state: Json, work_dir: str) -> AgentReport:
         for resource in resources
         if (resource.get("disk") or {}).get("persistence")
     )
-    return AgentReport(host, tuple(sorted(volumes, key=lambda each: each.id)), tuple(_tasks(host, state)))
+    return AgentReport(host, tuple(sorted(volumes, key=lambda volume: volume.id)), tuple(_tasks(host, state)))
 
 
 def report_from_disk(host: str, facts: MesosFacts) -> AgentReport:

@@ -62,14 +62,14 @@ class Workload:
         return {**self.needs, "disk": self.needs.get("disk", 0) + sum(self.volume_sizes)}
 
     def on(self, agent: Agent) -> list[Replica]:
-        return [each for each in self.replicas if each.is_on(agent) and not each.ending]
+        return [replica for replica in self.replicas if replica.is_on(agent) and not replica.ending]
 
     def outside(self, agent: Agent) -> list[Replica]:
-        return [each for each in self.replicas if not each.is_on(agent) and not each.ending]
+        return [replica for replica in self.replicas if not replica.is_on(agent) and not replica.ending]
 
     @property
     def ready(self) -> int:
-        return sum(each.ready for each in self.replicas)
+        return sum(replica.ready for replica in self.replicas)
 
     @property
     def is_scaling(self) -> bool:
@@ -134,7 +134,7 @@ def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
         id=app["id"],
         instances=app["instances"],
         replicas=tuple(map(replica, status.tasks)),
-        constraints=tuple(Constraint(*each) for each in app.get("constraints") or ()),
+        constraints=tuple(Constraint(*words) for words in app.get("constraints") or ()),
         needs={name: app.get(name) or 0 for name in SCALARS},
         pinned=pinned,
         actions=actions,
@@ -155,7 +155,7 @@ def _pod(pod: Spec, status: PodAnswer, actions: tuple[str, ...]) -> Workload:
         id=status.id,
         instances=pod.get("scaling", {}).get("instances", 1),
         replicas=tuple(replica(instance) for instance in status.instances if instance.agent_hostname),
-        constraints=tuple(Constraint(each["fieldName"], each["operator"], each.get("value")) for each in constraints),
+        constraints=tuple(Constraint(rule["fieldName"], rule["operator"], rule.get("value")) for rule in constraints),
         needs={name: sum(part.get(name, 0) for part in parts) for name in SCALARS},
         pinned=LOCAL_VOLUMES if volume_sizes else "",
         actions=actions,

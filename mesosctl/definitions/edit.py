@@ -33,13 +33,13 @@ def changed(app: Json, file: str | None, words: Sequence[str]) -> Json:
     """
     wanted: Json = {}
     if file is not None:
-        found = read(file)
-        if len(found) != 1 or named(found[0], str(app["id"])).kind != "app":
+        definitions = read(file)
+        if len(definitions) != 1 or named(definitions[0], str(app["id"])).kind != "app":
             raise UsageError("does not contain exactly one app", where=file)
-        own = found[0].body.get("id")
+        own = definitions[0].body.get("id")
         if isinstance(own, str) and "/" + own.strip("/") != app["id"]:
             raise UsageError(f"defines /{own.strip('/')}, not {app['id']}", where=file)
-        given = found[0].body.items()
+        given = definitions[0].body.items()
         wanted = {name: value for name, value in given if name not in ADDED_FIELDS and value is not None}
     for word in words:
         key, value = _key(word) or ("", None)

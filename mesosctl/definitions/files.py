@@ -151,7 +151,7 @@ def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
 
     base = absolute(str(group.get("id") or ""), base)
     own = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
-    return own + [found for below in _objects(group.get("groups")) for found in apps_of(below, base)]
+    return own + [member for below in _objects(group.get("groups")) for member in apps_of(below, base)]
 
 
 def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
@@ -186,7 +186,7 @@ def _writable(body: Json, kind: Kind) -> Json:
     own = {name: value for name, value in _spec(body).items() if name not in ADDED_FIELDS or name == "id"}
     for name, inner in CONTENTS.items():
         if kind == "group" and isinstance(own.get(name), list):
-            own[name] = [_writable(each, inner) if isinstance(each, dict) else each for each in own[name]]
+            own[name] = [_writable(member, inner) if isinstance(member, dict) else member for member in own[name]]
     return own
 
 
@@ -202,10 +202,10 @@ def _shown(document: object) -> list[Json]:
         return []
     apps = _objects(document.get("apps")) or _objects([document.get("app")])
     pods = [_spec(pod) for pod in _objects(document.get("pods")) or _objects([document.get("pod")])]
-    if not all("version" in each and "id" in each for each in (*apps, *pods)):
+    if not all("version" in spec and "id" in spec for spec in (*apps, *pods)):
         return []  # a group whose id is given with --id
     return [*(_writable(app, "app") for app in apps), *(_writable(pod, "pod") for pod in pods)]
 
 
 def _objects(value: object) -> list[Json]:
-    return [each for each in value if isinstance(each, dict)] if isinstance(value, list) else []
+    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

@@ -103,8 +103,8 @@ def probe_over(
 
 
 def _task(cluster: Cluster, host: Host, registered: Sequence[Agent]) -> ProbeTask:
-    own = (each for each in registered if host.name == each.hostname or _address(each) == host.address)
-    agent = max(own, key=lambda each: each.connected, default=None)  # one with a new id is listed twice for a while
+    own = (listed for listed in registered if host.name == listed.hostname or _address(listed) == host.address)
+    agent = max(own, key=lambda listed: listed.connected, default=None)  # one with a new id is listed twice for a while
     task = ProbeTask(host, agent.id if agent else "")
     if agent and agent.deactivated:
         task.skipped = "it is drained"

@@ -102,7 +102,7 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Disaster | None:
 
 def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:
     """The tasks of the cluster's Marathon and of its predecessors, from the checkpoints of bundled agents."""
-    reports = (report_from_disk(name, each.mesos) for name, each in facts.items())
+    reports = (report_from_disk(name, host_facts.mesos) for name, host_facts in facts.items())
     return [task for report in reports for task in report.tasks if task.framework == framework(cluster)]
 
 
@@ -122,9 +122,9 @@ def stored_frameworks(cluster: Cluster, servers: Sequence[Host] = ()) -> tuple[s
 
 
 def _forgotten_tasks(cluster: Cluster, facts: Mapping[str, Facts], servers: Sequence[Host]) -> list[Task]:
-    marathons = [each.mesos.marathon for each in facts.values() if each.mesos.marathon]
+    marathons = [surveyed.mesos.marathon for surveyed in facts.values() if surveyed.mesos.marathon]
     tasks = marathon_tasks(cluster, facts)
-    if not tasks or not marathons or not all(_keeps_state_there(cluster, each) for each in marathons):
+    if not tasks or not marathons or not all(_keeps_state_there(cluster, surveyed) for surveyed in marathons):
         return []
     try:
         current, abandoned = stored_frameworks(cluster, servers)

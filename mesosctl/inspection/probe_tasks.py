@@ -90,14 +90,16 @@ def _answers(event: Json, tasks: Mapping[str, ProbeTask]) -> Iterator[tuple[str,
 def _task_info(task: ProbeTask, offer: Json) -> Json | None:
     """The task on this offer, with its port set; None if the offer is too small."""
     free = {
-        each["name"]: each
-        for each in offer.get("resources", ())
-        if each.get("role", "*") == "*" and not each.get("reservations") and "revocable" not in each
+        offered["name"]: offered
+        for offered in offer.get("resources", ())
+        if offered.get("role", "*") == "*" and not offered.get("reservations") and "revocable" not in offered
     }
     ranges = free.get("ports", {}).get("ranges", {}).get("range", ())
     if not ranges or any(name not in free or free[name]["scalar"]["value"] < need for name, need in NEEDS.items()):
         return None
-    task.port = max(int(each["end"]) for each in ranges)  # apps that ask for a certain port seldom choose the last
+    task.port = max(
+        int(offered["end"]) for offered in ranges
+    )  # apps that ask for a certain port seldom choose the last
     resources = [{**free[name], "scalar": {"value": need}} for name, need in NEEDS.items()]
     resources.append({**free["ports"], "ranges": {"range": [{"begin": task.port, "end": task.port}]}})
     variables = {"PORT0": str(task.port), "ANY": "::" if ":" in task.host.address else "0.0.0.0"}

@@ -49,20 +49,20 @@ def gather(run: Run) -> dict[str, list[ToolSetting]]:
 
 def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:
     """The settings in a host's answer."""
-    found: dict[tuple[str, str], str] = {}
+    present: dict[tuple[str, str], str] = {}
     for line in answer.all("setting"):
         tool, key, value = [*line.split(" ", 2), ""][:3]
-        found[tool, key] = value.strip()
+        present[tool, key] = value.strip()
     if settings := answer.first("maven"):
-        found |= {("maven", key): value for key, value in _maven(base64.b64decode(settings)).items()}
+        present |= {("maven", key): value for key, value in _maven(base64.b64decode(settings)).items()}
     wanted = declared(cluster, host)
     installed = {"profile", *(tool for tool, _ in answer.pairs("tool"))}
-    keys = [key for key in dict.fromkeys([*wanted, *found]) if wanted.get(key) or found.get(key)]
+    keys = [key for key in dict.fromkeys([*wanted, *present]) if wanted.get(key) or present.get(key)]
     return [
         ToolSetting(
             tool=tool,
             key=key,
-            value=_comparable(key, found.get((tool, key), "")),
+            value=_comparable(key, present.get((tool, key), "")),
             declared=_comparable(key, wanted.get((tool, key), "")),
         )
         for tool, key in sorted(keys, key=lambda pair: TOOLS.index(pair[0]))

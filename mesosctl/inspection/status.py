@@ -168,7 +168,7 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:
     """The status in a host's answer; `mask` hides secrets in its services' messages."""
     uptime = float(answer.first("uptime") or 0)
-    found = HostStatus(
+    host_status = HostStatus(
         host=host.name,
         services=tuple(_state(name, fields, uptime) for name, fields in answer.pairs("unit")),
         standings={component.role: component.probe.read(answer) for component in components.of(host)},
@@ -177,10 +177,10 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
         certificates=certificate_expiry.read(answer.all("certificates")),
     )
-    return replace(found, problems=tuple(_problems(answer, found, mask)))
+    return replace(host_status, problems=tuple(_problems(answer, host_status, mask)))
 
 
-def _problems(answer: PrintedValues, found: HostStatus, mask: Callable[[str], str]) -> Iterator[HostFailure]:
+def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[HostFailure]:
     for free, path in answer.pairs("disk"):
         if int(free) < FULL_KIB:
             yield HostFailure(cause=NO_SPACE, message=f"{int(free) // 1024} MB free in {path}", fix=MAKE_ROOM)
@@ -188,7 +188,7 @@ def _problems(answer: PrintedValues, found: HostStatus, mask: Callable[[str], st
         yield interpreter.failure(python)
         return  # the reason why services exit
     for component in COMPONENTS:
-        if standing := found.standings.get(component.role):
+        if standing := host_status.standings.get(component.role):
             yield from component.probe.problems(standing)
     for service in answer.all("stopped"):
         message = f"service {service}: its process was stopped by a signal (SIGSTOP), although it appears to be running"
@@ -196,10 +196,10 @@ def _problems(answer: PrintedValues, found: HostStatus, mask: Callable[[str], st
     roles = {component.service: component.role for component in COMPONENTS}
     complaints = answer.pairs("complaint")
     for service in answer.all("exits"):
-        standing = found.standings.get(roles[service])
+        standing = host_status.standings.get(roles[service])
         if standing and standing.columns[0]:
             continue  # it was restarted a moment ago, and works now
-        error = why_exiting(found.host, service, [line for name, line in complaints if name == service])
+        error = why_exiting(host_status.host, service, [line for name, line in complaints if name == service])
         failure = failure_of(error, mask)
         yield replace(failure, fix=MAKE_ROOM) if failure.cause == NO_SPACE else failure
 

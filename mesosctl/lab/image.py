@@ -94,7 +94,7 @@ def ensure(docker: DockerEngine, kind: ImageKind, progress: Progress, release: R
         _build_plain(docker, names[ImageKind.PLAIN], source, progress)
     if kind is ImageKind.BAKED:
         _build_baked(docker, names, source, progress)
-    current = {tag for each in Release for tag in tags(replace(source, release=each)).values()}
+    current = {tag for release in Release for tag in tags(replace(source, release=release)).values()}
     _remove_outdated(docker, REPOSITORY, current)
     return names[kind]
 

@@ -83,7 +83,7 @@ def down(name: str) -> bool:
     # not start again.
     with locked("labs", lambda: None):
         docker = running_engine()
-        found = docker is not None and name in _names(docker)
+        exists = docker is not None and name in _names(docker)
         if docker:
             mine = f"label={LABEL}={name}"
             if containers := docker.run("ps", "--all", "--quiet", "--filter", mine).split():
@@ -95,7 +95,7 @@ def down(name: str) -> bool:
             if docker == OWN and not _names(docker):
                 stop_own_engine()
     lab_state(name).remove()
-    return found
+    return exists
 
 
 def _create(docker: DockerEngine, name: str, count: int, kind: ImageKind, progress: Progress, release: Release) -> Lab:
@@ -208,11 +208,11 @@ def _lab(docker: DockerEngine, name: str) -> Lab:
 
 def _names(docker: DockerEngine) -> list[str]:
     """The names of all labs, including those of which only parts are left."""
-    found: set[str] = set()
+    names: set[str] = set()
     for command in (["ps", "--all"], ["volume", "ls"], ["network", "ls"]):
         form = f'{{{{.Label "{LABEL}"}}}}'
-        found.update(docker.run(*command, "--filter", f"label={LABEL}", "--format", form).split())
-    return sorted(found)
+        names.update(docker.run(*command, "--filter", f"label={LABEL}", "--format", form).split())
+    return sorted(names)
 
 
 def _network(lab: str) -> str:

@@ -81,7 +81,7 @@ def cut_off_tasks(context: Context) -> list[Refusal]:
 def ending_shared(context: Context) -> list[Step]:
     """The step with which a finalized upgrade ends the agents' shared credential, unless an agent may still need it."""
     cluster, facts = context.cluster, context.facts
-    is_accepted = any(each.mesos.logins.accepts_shared for each in facts.values())
+    is_accepted = any(host_facts.mesos.logins.accepts_shared for host_facts in facts.values())
     if (
         logins.agents_have_own(cluster)
         and is_accepted

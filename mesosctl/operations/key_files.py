@@ -109,17 +109,17 @@ def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys
     """
     keys = cluster.keys
     replaced = {key_of(line) for line in keys.replaced.splitlines()}
-    found: Counter[str] = Counter()
-    for its in facts.values():
-        if its.ssh.has_node_key and its.ssh.node_key is None:
+    counts: Counter[str] = Counter()
+    for host_facts in facts.values():
+        if host_facts.ssh.has_node_key and host_facts.ssh.node_key is None:
             return keys
-        private = its.ssh.node_key.reveal() if its.ssh.node_key else ""
+        private = host_facts.ssh.node_key.reveal() if host_facts.ssh.node_key else ""
         public = _public_of(private, cluster.name)
         if public and key_of(public) not in replaced:
-            found[private] += 1
-    if not found or not keys.node_public:
+            counts[private] += 1
+    if not counts or not keys.node_public:
         return keys
-    [(private, _)] = found.most_common(1)
+    [(private, _)] = counts.most_common(1)
     if store:
         state = ClusterState(cluster.state_dir)
         with state_folder(state):

@@ -101,12 +101,12 @@ class BundleSource:
         self._provide(cluster, tarball.declared(cluster))
 
     def _provide(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
-        for each in tarballs:
-            path, name = archive_file(cluster, each.tarball), f"tarballs/{each.tarball.sha256}"
-            if path.exists() or not each.tarball.is_remote:
+        for declared in tarballs:
+            path, name = archive_file(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
+            if path.exists() or not declared.tarball.is_remote:
                 continue
             if name not in self.bundle.manifest.files:
-                raise self._unfit([f"it lacks the {each.title}"])
+                raise self._unfit([f"it lacks the {declared.title}"])
             self._verify([name])
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             with self.bundle.open(name) as content, replacing(path, sync=False) as file:
@@ -153,7 +153,7 @@ class BundleSource:
                     self._need_mirror.add(host.name)
                     return
                 self._other_systems[other.name] = other
-                has = ", ".join(each.name for each in self.bundle.manifest.systems)
+                has = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
                 self.problems[host.name] = [f"it is for {has}, not {other.name}"]
                 return
             runs_images = installs and _runs_images(run.cluster, host, facts)
@@ -171,24 +171,24 @@ class BundleSource:
         if installs:
             self._provide_runtimes(run)
 
-    def finding(self, found: CheckResult) -> CheckResult:
+    def finding(self, result: CheckResult) -> CheckResult:
         """A result of the preflight check, where packages come from the bundle."""
-        if found.check != "package-source":
-            return found
-        if problems := self.problems.get(found.host):
-            fix = MIRROR if found.host in self._need_mirror else "make another bundle: mesosctl bundle create"
+        if result.check != "package-source":
+            return result
+        if problems := self.problems.get(result.host):
+            fix = MIRROR if result.host in self._need_mirror else "make another bundle: mesosctl bundle create"
             return replace(
-                found,
+                result,
                 severity=CheckSeverity.ERROR,
                 message=f"the bundle does not match this host: {'; '.join(problems)}",
                 fix=fix,
             )
-        return replace(found, severity=CheckSeverity.OK, message="the bundle has all packages", fix="")
+        return replace(result, severity=CheckSeverity.OK, message="the bundle has all packages", fix="")
 
     def steps(self, steps: Sequence[Step]) -> list[Step]:
         """The same steps with the bundle as package source, the upload before them and the images after them."""
-        found = [Step(step.stage, partial(_locally, step)) for step in steps]
-        return [Step(PARTS, self._parts), *found, Step(IMAGES, self._images)]
+        local_steps = [Step(step.stage, partial(_locally, step)) for step in steps]
+        return [Step(PARTS, self._parts), *local_steps, Step(IMAGES, self._images)]
 
     def _program(
         self, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
@@ -233,11 +233,11 @@ class BundleSource:
         for host in run.alive:
             facts = run.facts[host.name]
             platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
-            for each in self.bundle.manifest.runtimes if platform else ():
-                if platform and bundled.is_for(platform, each.version, each.interpreter, each.architecture):
-                    self._verify([each.file])
-                    with self.bundle.open(each.file) as archive:
-                        digest = self.bundle.manifest.files[each.file].sha256
+            for runtime in self.bundle.manifest.runtimes if platform else ():
+                if platform and bundled.is_for(platform, runtime.version, runtime.interpreter, runtime.architecture):
+                    self._verify([runtime.file])
+                    with self.bundle.open(runtime.file) as archive:
+                        digest = self.bundle.manifest.files[runtime.file].sha256
                         bundled.adopt(platform, run.cluster.state_dir / "bundles", archive, digest)
 
     def _verify(self, members: Iterable[str]) -> None:
@@ -256,7 +256,9 @@ class BundleSource:
         systems = (*manifest.systems, *self._other_systems.values())
         options = [f" --os {system.os}" for system in systems]
         options += [" --repo FILE" for system in systems if system.manager == "dnf"]
-        options += [f" --package {name}" for each in systems for name in each.components.get(requirements.EXTRA, ())]
+        options += [
+            f" --package {name}" for system in systems for name in system.components.get(requirements.EXTRA, ())
+        ]
         named = "".join(dict.fromkeys(options))
         hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
         missing = {system.architecture for system in self._other_systems.values()}
@@ -305,9 +307,9 @@ class BundleSource:
         group: list[str] = []
         for member in members:
             group.append(member)
-            size = sum(sizes[each] for each in group)
+            size = sum(sizes[member] for member in group)
             if size >= ARCHIVE_SIZE or member == members[-1]:
-                digests = "".join(self.bundle.manifest.files[each].sha256 for each in group)
+                digests = "".join(self.bundle.manifest.files[member].sha256 for member in group)
                 name = hashlib.sha256(digests.encode()).hexdigest()
                 yield SentFile(f"{UPLOADS}/{name}.tar", size, partial(self.bundle.archive, group))
                 group = []
@@ -316,12 +318,12 @@ class BundleSource:
         needs = self.needs.get(host.name)
         if not needs:
             return []
-        found: list[Resource] = []
+        resources: list[Resource] = []
         client = quote(facts.docker_engine.client or "docker")
         for image in self.bundle.manifest.images if needs.runs_images else ():
             inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
             file = f"{SOURCE}/{_name(image.file)}"
-            found.append(
+            resources.append(
                 Command(
                     name=f"image {image.name}",
                     check=f'[ "$({inspect} 2>/dev/null)" = {quote(image.layers)} ]',
@@ -329,9 +331,9 @@ class BundleSource:
                 )
             )
             if cluster.tasks.image_retention:
-                found.append(_never_pruned(client, image.name))
+                resources.append(_never_pruned(client, image.name))
         tidy = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
-        return [*found, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=tidy)]
+        return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=tidy)]
 
 
 def _never_pruned(client: str, image: str) -> Command:
@@ -362,7 +364,7 @@ class _Index:
         """The files that a host's package manager would install, and the packages that it lacks and cannot find."""
         if self._system.manager == "dnf":
             table = "\n".join(answer.all("table"))
-            rpms = {each.file for each in dnf.transaction(table)}  # also those that would be removed
+            rpms = {rpm.file for rpm in dnf.transaction(table)}  # also those that would be removed
             files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
             return files, set(answer.all("unknown"))
         missing = {name for names in answer.all("missing") for name in names.split()}
@@ -372,18 +374,18 @@ class _Index:
     @cached_property
     def _debs(self) -> dict[str, list[str]]:
         """The files of each package, by `NAME` and by `NAME=VERSION`."""
-        found: dict[str, list[str]] = {}
+        debs: dict[str, list[str]] = {}
         entry = r"^Package: (\S+)\nVersion: (\S+)$.*?^Filename: \./(\S+)$"
         for name, version, file in re.findall(entry, self._text.decode(), re.MULTILINE | re.DOTALL):
-            found.setdefault(name, []).append(file)
-            found[f"{name}={version}"] = [file]
-        return found
+            debs.setdefault(name, []).append(file)
+            debs[f"{name}={version}"] = [file]
+        return debs
 
 
 def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """The resources of a step, its packages from the bundle."""
-    found = (item for item in step.resources(cluster, host, facts) if not _adds_repository(item))
-    return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in found]
+    resources = (item for item in step.resources(cluster, host, facts) if not _adds_repository(item))
+    return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
 
 
 def _adds_repository(item: Resource) -> bool:
@@ -395,19 +397,19 @@ def _adds_repository(item: Resource) -> bool:
 
 def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:
     """The packages that a host must have after these steps, each with the title of what needs it."""
-    found: list[tuple[str, Packages]] = []
+    requested: list[tuple[str, Packages]] = []
     for step in steps:
         if step.stage.components:
-            found += requirements.titled(cluster, host, facts, step.stage.components)
+            requested += requirements.titled(cluster, host, facts, step.stage.components)
         else:
             resources = step.resources(cluster, host, facts)
-            found += [(step.stage.title, item) for item in resources if isinstance(item, Packages)]
-    return found
+            requested += [(step.stage.title, item) for item in resources if isinstance(item, Packages)]
+    return requested
 
 
 def _members(needs: HostNeeds) -> list[str]:
     """The parts of a bundle that a host needs."""
-    return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(each.file for each in needs.images)]
+    return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(image.file for image in needs.images)]
 
 
 def _runs_images(cluster: Cluster, host: Host, facts: Facts) -> bool:

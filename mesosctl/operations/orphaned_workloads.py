@@ -85,14 +85,14 @@ def ask(context: Context) -> Workloads:
     agents = cluster.with_role(Role.AGENT)
     with context.apis() as apis:
         answers = apis.agent_reports([host for host in agents if host.name in facts])
-    reports = [report_from_disk(each.host, facts[each.host].mesos) if each.error else each for each in answers]
-    complete = {each.host for each in answers if not each.error or _has_one_disk(facts[each.host])}
+    reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
+    complete = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
     name = framework(cluster)
     # The files of Apache's agent give only a framework's id.
     tasks = [
-        task for each in reports for task in each.tasks if task.app and task.framework in (name, task.framework_id)
+        task for agent in reports for task in agent.tasks if task.app and task.framework in (name, task.framework_id)
     ]
-    volumes = [volume for each in reports for volume in each.volumes if volume.app]
+    volumes = [volume for agent in reports for volume in agent.volumes if volume.app]
 
     def hostnames(hosts: Sequence[Host]) -> frozenset[str]:
         return frozenset(agent_flags(cluster, host)["hostname"] for host in hosts)
@@ -128,7 +128,9 @@ def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *
         volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
         trash={name: kept for name, facts in context.facts.items() if (kept := _retention(facts))},
         ownerless=tuple(
-            each for each in volumes if not is_own(each.framework_id) and each.framework_id in (former, *predecessors)
+            volume
+            for volume in volumes
+            if not is_own(volume.framework_id) and volume.framework_id in (former, *predecessors)
         ),
         former_marathons=tuple(sorted(predecessors)),
         unasked=workloads.unasked,
@@ -157,7 +159,7 @@ def await_release(context: Context, losses: Losses) -> None:
         left = _unreleased(context, left, losses.tasks)
     if released := len(losses.volumes) - len(left):
         context.events.say(f"Released {plural(released, 'volume')}")
-    for volume in sorted(left, key=lambda each: each.id):
+    for volume in sorted(left, key=lambda volume: volume.id):
         context.events.warn(
             f"{volume.host}: {volume.path} is not released yet, and will be once Marathon is offered it"
         )
@@ -170,9 +172,9 @@ def _unreleased(context: Context, volumes: Collection[Volume], ending: Collectio
     with context.apis() as apis:
         while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
             time.sleep(1)
-            for report in apis.agent_reports([context.cluster.host(name) for name in {each.host for each in left}]):
+            for report in apis.agent_reports([context.cluster.host(name) for name in {kept.host for kept in left}]):
                 present = {volume.id for volume in report.volumes}
-                left = {each for each in left if each.host != report.host or report.error or each.id in present}
+                left = {kept for kept in left if kept.host != report.host or report.error or kept.id in present}
                 if any(task.id in ending_ids for task in report.tasks):
                     last_task_seen = time.monotonic()
     return left

@@ -47,7 +47,7 @@ def spare_voter(context: Context) -> None:
     """Every running service that votes must keep its quorum while one of its members restarts."""
     voting = {stage.quorum_role for stage in STAGES}
     refusals = []
-    for component in (each for each in COMPONENTS if each.role in voting):
+    for component in (candidate for candidate in COMPONENTS if candidate.role in voting):
         voters = context.cluster.with_role(component.role)
         silent = _silent(context, voters)
         is_running = any(component.service in facts.running for facts in context.facts.values())
@@ -80,8 +80,8 @@ def data_intact(context: Context) -> None:
 
 def no_disaster(context: Context) -> None:
     """Services that are started without ZooKeeper's data or quorum would only be waited for in vain."""
-    found = disasters.diagnose(context.cluster, context.facts, context.ledger.unreachable)
-    refuse(disaster.refusal() for disaster in found)
+    diagnosed = disasters.diagnose(context.cluster, context.facts, context.ledger.unreachable)
+    refuse(disaster.refusal() for disaster in diagnosed)
 
 
 def _silent(context: Context, hosts: Sequence[Host]) -> list[str]:

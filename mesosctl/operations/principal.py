@@ -31,17 +31,17 @@ AWAY = "/run/mesosctl-agent-away"
 
 def is_due(run: Run, cluster: Cluster) -> bool:
     """Whether Marathon has run with another principal than the declared one, or the leading master still has that."""
-    runs = any(MASTER.service in its.running for its in run.facts.values())
+    runs = any(MASTER.service in facts.running for facts in run.facts.values())
     if runs and principal.former(cluster, run.facts) is not None:
         return True
-    found: list[Result] = []
+    results: list[Result] = []
 
     def look(host: Host) -> None:
         known = principal.forgotten(cluster, host, run.facts[host.name])
-        found.extend(run.dry_run(host, [known]).results.values())
+        results.extend(run.dry_run(host, [known]).results.values())
 
     run.on_hosts(STAGE, [host for host in run.alive if host.has(Role.MASTER)], look, told=False)
-    return any(result.status is Status.PENDING for result in found)
+    return any(result.status is Status.PENDING for result in results)
 
 
 def announce(run: Run, cluster: Cluster) -> None:

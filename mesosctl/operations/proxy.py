@@ -112,7 +112,9 @@ def explain_failures(context: Context, report: Report) -> None:
     """If downloads failed because the proxy refuses the login, say so in the report. Package managers only print a
     status, which could be the mirror's as well."""
     proxy = context.cluster.proxy
-    failures = {name: each for name, each in report.failures.items() if each.cause in proxy_trial.DOWNLOAD_FAILURES}
+    failures = {
+        name: failure for name, failure in report.failures.items() if failure.cause in proxy_trial.DOWNLOAD_FAILURES
+    }
     if not (failures and proxy.configured and proxy.tools.packages) or report.interrupted:
         return
     with context.on(context.cluster.host(next(iter(failures)))).run() as run:

@@ -118,7 +118,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             refuse(self._signs_of_life(context))
         # Other edits of the inventory are applied as well. A dangerous one has to wait until the cluster works again.
         dangers = safety_checks.refusals(after.cluster, context.facts)
-        refuse(replace(each, may_be_accepted=False) for each in dangers if each.id not in OVERRIDDEN)
+        refuse(replace(danger, may_be_accepted=False) for danger in dangers if danger.id not in OVERRIDDEN)
         survivors = _states(after.on(*servers))
         state = next(iter(survivors.values())).data(after.cluster)
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
@@ -238,7 +238,8 @@ def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     resources = tasks.resources_of(tasks.stage("prepare"), cluster, host, facts)
     fence = lost_hosts.SERVICE
     return [
-        replace(each, start=True) if isinstance(each, Service) and each.name == fence else each for each in resources
+        replace(resource, start=True) if isinstance(resource, Service) and resource.name == fence else resource
+        for resource in resources
     ]
 
 
@@ -248,7 +249,7 @@ def _software(after: Context) -> list[Step]:
         host.name
         for host in after.cluster.hosts
         if host.name in after.facts
-        and any(each.service not in after.facts[host.name].enabled for each in components.of(host))
+        and any(component.service not in after.facts[host.name].enabled for component in components.of(host))
     }
     step = _step("packages")
 
@@ -278,4 +279,7 @@ def _started_first(plan: Rebuild, cluster: Cluster, host: Host, facts: Facts) ->
         return []
     answers = f"{zookeeper_service.srvr(cluster)} | grep -q ."
     resources = zookeeper_service.resources(cluster, host, facts)
-    return [replace(each, start=True, ready=answers) if isinstance(each, Service) else each for each in resources]
+    return [
+        replace(resource, start=True, ready=answers) if isinstance(resource, Service) else resource
+        for resource in resources
+    ]

@@ -67,7 +67,7 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         return [all_hosts_selected("secrets are recovered from all hosts at once")]
 
     def plan(self, context: Context) -> RecoveryPlan:
-        cluster, trusted = context.cluster, {name: each.identity.authorities for name, each in context.facts.items()}
+        cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}
         unreachable = list(context.ledger.unreachable)
         if not any(trusted.values()):
             if unreachable:
@@ -135,8 +135,8 @@ def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault
     """The secrets with the certificates that the hosts have. They stay in use until all trust the new authority."""
     hosts = {
         name if certificates.identifies_clients(certified.identity.certificate) else agent_principal(name): certified
-        for name, each in files.items()
-        if (certified := _certified(each, recovered))
+        for name, host_files in files.items()
+        if (certified := _certified(host_files, recovered))
     }
     return replace(recovered, hosts={**recovered.hosts, **hosts})
 
@@ -148,9 +148,9 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
     zookeeper = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)] or [vault.password()]
     generations = []
     for index, certificate in enumerate(_blocks(master["ca.pem"], "CERTIFICATE")):
-        [made] = (each.made for each in authorities(certificate))
+        [made] = (entry.made for entry in authorities(certificate))
         passwords = {
-            principal: _nth([each["secret"] for each in credentials if each["principal"] == principal], index)
+            principal: _nth([entry["secret"] for entry in credentials if entry["principal"] == principal], index)
             for principal in vault.PRINCIPALS
             if principal != AGENT or not seeds
         }

@@ -29,5 +29,5 @@ class SafetyRefusal(RefusedError):
 
 def refuse(refusals: Iterable[Refusal], accepted: Collection[str] = (), *, command: str = "bootstrap") -> None:
     """Raise SafetyRefusal for all refusals except those that may be overridden, and whose ids are `accepted`."""
-    if left := [each for each in refusals if not (each.may_be_accepted and each.id in accepted)]:
+    if left := [refusal for refusal in refusals if not (refusal.may_be_accepted and refusal.id in accepted)]:
         raise SafetyRefusal(left, command)

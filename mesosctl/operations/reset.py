@@ -122,13 +122,19 @@ def steps(limit: Limit, *, data: bool, keep_access: frozenset[str]) -> list[Step
     """
     if data and limit.stages is not None:
         raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
-    found = [_sparing(step, keep_access) for step in workflow.steps_for(limit)]
+    reverted = [_sparing(step, keep_access) for step in workflow.steps_for(limit)]
     if data:
-        found.insert([step.stage.name for step in found].index("zookeeper"), Step(DATA, _data))
+        reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _data))
     if limit.stages is None:
-        found.insert([step.stage.name for step in found].index("packages"), Step(EARLIER, _earlier))
-        found = [Step(NOTES, _notes), Step(RELEASES, _releases), *found, Step(FORMER, _former), Step(TASKS, _tasks)]
-    return found
+        reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _earlier))
+        reverted = [
+            Step(NOTES, _notes),
+            Step(RELEASES, _releases),
+            *reverted,
+            Step(FORMER, _former),
+            Step(TASKS, _tasks),
+        ]
+    return reverted
 
 
 def refuse(cluster: Cluster, limit: Limit) -> None:
@@ -146,8 +152,8 @@ def refuse(cluster: Cluster, limit: Limit) -> None:
 
 def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
     def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
-        found = step.resources(cluster, host, facts)
-        return [item for item in found if not _way_in(item)] if host.name in keep_access else found
+        declared = step.resources(cluster, host, facts)
+        return [item for item in declared if not _way_in(item)] if host.name in keep_access else declared
 
     return Step(step.stage, resources)
 
@@ -225,13 +231,15 @@ def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
     named = {name for item in present if isinstance(item, Packages) for name in item.names}
     packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
-    found: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
-    found.append(ServiceRemoved(name="docker", manager=facts.init))
-    found += [Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()]
+    resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
+    resources.append(ServiceRemoved(name="docker", manager=facts.init))
+    resources += [
+        Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()
+    ]
     for component in COMPONENTS:
-        found += component.leftovers(cluster, host, facts)
+        resources += component.leftovers(cluster, host, facts)
     known = {item.id for item in present if not isinstance(item, Command) or item.revert}
-    return list({item.id: item for item in found if item.id not in known}.values())
+    return list({item.id: item for item in resources if item.id not in known}.values())
 
 
 def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

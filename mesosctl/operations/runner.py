@@ -140,7 +140,7 @@ def _locked_and_audited(context: Context, hosts: Sequence[Host]) -> Iterator[Non
         except BaseException as error:
             failure = error
             # a prompt turns Ctrl-C into an exception of its own
-            record.interrupted = any(isinstance(each, KeyboardInterrupt) for each in (error, error.__context__))
+            record.interrupted = any(isinstance(raised, KeyboardInterrupt) for raised in (error, error.__context__))
             raise
         finally:
             for report in ledger.reports:

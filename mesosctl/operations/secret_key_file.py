@@ -51,8 +51,10 @@ def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, crea
 
     With `store` they are kept here before any host gets or loses one. Raises MesosctlError.
     """
-    servers = (each for name, each in facts.items() if cluster.has_host(name) and cluster.host(name).is_server)
-    state, keys = ClusterState(cluster.state_dir), merge_keys(*(each.mesos.secret_keys for each in servers))
+    servers = (
+        host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server
+    )
+    state, keys = ClusterState(cluster.state_dir), merge_keys(*(host_facts.mesos.secret_keys for host_facts in servers))
     if store:
         keys = keep(state, keys, create=create)
     else:

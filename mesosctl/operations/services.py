@@ -22,8 +22,8 @@ def start_steps() -> list[Step]:
 
 def _start(stage: tasks.Stage) -> Step:
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        found = tasks.resources_of(stage, cluster, host, facts)
-        return [replace(item, start=True) if isinstance(item, Service) else item for item in found]
+        declared = tasks.resources_of(stage, cluster, host, facts)
+        return [replace(item, start=True) if isinstance(item, Service) else item for item in declared]
 
     return Step(stage, resources)
 
@@ -35,8 +35,8 @@ def restart_step(component: Component, request: str) -> Step:
     mark = sh(f"/run/mesosctl-restart-{component.service}")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        found = tasks.resources_of(stage, cluster, host, facts)
-        services = [replace(item, start=True) for item in found if isinstance(item, Service)]
+        declared = tasks.resources_of(stage, cluster, host, facts)
+        services = [replace(item, start=True) for item in declared if isinstance(item, Service)]
         asked = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {mark} 2>/dev/null)" = {sh(request)} ]',

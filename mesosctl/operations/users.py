@@ -153,7 +153,7 @@ def _require_enforcement(cluster: Cluster) -> None:
         )
     if cluster.secure is not True:
         raise RefusedError(f"{cluster.name} is not secured, so anyone can do anything", fix="run: mesosctl secure")
-    if any("logins" in each.flags for each in (cluster.mesos.master, cluster.mesos.agent, cluster.marathon)):
+    if any("logins" in program.flags for program in (cluster.mesos.master, cluster.mesos.agent, cluster.marathon)):
         raise RefusedError("the inventory sets the flag `logins` itself", fix="remove it, or add the user to that file")
 
 
@@ -164,7 +164,9 @@ def _require_logins(context: Context) -> None:
     }
     if not any(programs.values()):
         raise RefusedError(f"{context.cluster.name} is not installed yet", fix="run: mesosctl bootstrap")
-    if outdated := [name for name, each in programs.items() if any("logins" not in one.flags for one in each)]:
+    if outdated := [
+        name for name, configured in programs.items() if any("logins" not in one.flags for one in configured)
+    ]:
         raise RefusedError(f"the version on {host_list(outdated, 60)} has no users", fix="run: mesosctl upgrade")
 
 

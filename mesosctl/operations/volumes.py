@@ -78,7 +78,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
     def _entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
         entries = entries_named(self.name, holdings)
         if len(entries) > 1:
-            choices = ", ".join(f"{each.entry} ({each.container_path} on {each.host})" for each in entries)
+            choices = ", ".join(f"{entry.entry} ({entry.container_path} on {entry.host})" for entry in entries)
             raise RefusedError(
                 f"the trash has {len(entries)} volumes of {self.name}: {choices}", fix=f"specify one by its id; {LIST}"
             )
@@ -94,7 +94,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             )
         else:
             claim = entry.id
-        others = [each for agent in holdings for each in agent.trash if each != entry and each.claim == claim]
+        others = [other for agent in holdings for other in agent.trash if other != entry and other.claim == claim]
         return VolumeRestoration(
             pending=entry.claim != claim,
             question=f"Restore {entry.entry}?",
@@ -103,21 +103,21 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             claim=claim,
             app=app,
             constraint=constraint,
-            unclaimed=[each for each in others if (each.host, each.disk) == (entry.host, entry.disk)],
+            unclaimed=[other for other in others if (other.host, other.disk) == (entry.host, entry.disk)],
         )
 
     def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume], cluster: Cluster) -> StoredVolume:
         """Choose among the volumes of the app: the one with the entry's name, on the entry's disk."""
-        namesakes = [each for each in candidates if volume_name(each) == volume_name(entry)] or candidates
-        nearby = [each for each in namesakes if (each.host, each.disk) == (entry.host, entry.disk)]
+        namesakes = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
+        nearby = [volume for volume in namesakes if (volume.host, volume.disk) == (entry.host, entry.disk)]
         if len(nearby) > 1:
             raise RefusedError(
                 f"{nearby[0].app} has {len(nearby)} volumes there",
                 where=entry.host,
-                fix="name one:" + "".join(f"\n    --to {shlex.quote(each.id)}" for each in nearby),
+                fix="name one:" + "".join(f"\n    --to {shlex.quote(volume.id)}" for volume in nearby),
             )
         if not nearby:
-            owner, hosts = namesakes[0].app or namesakes[0].id, sorted({each.host for each in namesakes})
+            owner, hosts = namesakes[0].app or namesakes[0].id, sorted({volume.host for volume in namesakes})
             place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
             raise RefusedError(
                 f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
@@ -159,10 +159,10 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
     def plan(self, context: Context) -> PurgePlan:
         holdings = measured_holdings(context)
         if self.names:
-            entries = list(dict.fromkeys(each for name in self.names for each in entries_named(name, holdings)))
+            entries = list(dict.fromkeys(entry for name in self.names for entry in entries_named(name, holdings)))
         else:
             require_reports(holdings)
-            entries = [each for agent in holdings for each in agent.trash]
+            entries = [entry for agent in holdings for entry in agent.trash]
         question = f"Delete {plural(len(entries), 'volume')} for good?"
         return PurgePlan(pending=bool(entries), question=question, entries=entries)
 
@@ -176,11 +176,11 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
 
 def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
     """The entry with this id, or else all entries of this app. Raises MesosctlError if there is none."""
-    trash = [each for agent in holdings for each in agent.trash]
-    if by_id := [each for each in trash if each.entry == name]:
+    trash = [entry for agent in holdings for entry in agent.trash]
+    if by_id := [entry for entry in trash if entry.entry == name]:
         return by_id
     require_reports(holdings)
-    if of_app := [each for each in trash if each.id == name or each.app == absolute(name)]:
+    if of_app := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
         return of_app
     keeps = any(agent.retention for agent in holdings)
     fix = LIST if keeps else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"

@@ -137,7 +137,7 @@ def _go_forward(run: Run, cluster: Cluster, steps: Sequence[Step], mode: Mode, *
     """Take the steps, and let the components' hooks work between them."""
     active = [hook(run, steps, mode, guarded) for hook in hooks.HOOKS]
     # Decided before any change: a single master exits when ZooKeeper restarts for long, and later facts may miss it.
-    joins = any(MASTER in its.running for its in run.facts.values())
+    joins = any(MASTER in facts.running for facts in run.facts.values())
     for step in steps:
         for hook in active:
             if not (prepared := hook.before(step.stage, cluster)):
@@ -195,10 +195,10 @@ def _with_secret_keys(
 
 def _wanted(step: Step, cluster: Cluster, host: Host, facts: Facts, *, joins: bool) -> list[Resource]:
     """The resources of a step on a host. With `joins` the cluster runs, so new services are started."""
-    found = package_removals.permitted(step.resources(cluster, host, facts), facts)
+    permitted = package_removals.permitted(step.resources(cluster, host, facts), facts)
     return [
         replace(item, start=True) if joins and isinstance(item, Service) and item.name not in facts.started else item
-        for item in found
+        for item in permitted
     ]
 
 

@@ -75,7 +75,7 @@ def adopted(identity: Identity, authorities: str) -> Certified | None:
 
     try:
         certificate = x509.load_pem_x509_certificate(identity.certificate.encode())
-        issuers = [each.subject for each in x509.load_pem_x509_certificates(authorities.encode())]
+        issuers = [issuer.subject for issuer in x509.load_pem_x509_certificates(authorities.encode())]
         if certificate.issuer not in issuers or certificate.public_key() != _key(identity).public_key():
             return None
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -95,7 +95,7 @@ def identifies_clients(certificate: str) -> bool:
     return ExtendedKeyUsageOID.CLIENT_AUTH in extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
 
 
-def keystore(its: Identity, authorities: str, password: str) -> str:
+def keystore(identity: Identity, authorities: str, password: str) -> str:
     """Return a host's certificate and key, with the authorities that it trusts, as PKCS #12 in base64."""
     from cryptography import x509
     from cryptography.hazmat.primitives import serialization
@@ -103,8 +103,8 @@ def keystore(its: Identity, authorities: str, password: str) -> str:
 
     data = pkcs12.serialize_key_and_certificates(
         b"marathon",
-        _key(its),
-        x509.load_pem_x509_certificate(its.certificate.encode()),
+        _key(identity),
+        x509.load_pem_x509_certificate(identity.certificate.encode()),
         x509.load_pem_x509_certificates(authorities.encode()),
         serialization.BestAvailableEncryption(password.encode()),
     )
@@ -117,11 +117,11 @@ def _new_key() -> EllipticCurvePrivateKey:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _key(its: Identity) -> EllipticCurvePrivateKey:
+def _key(identity: Identity) -> EllipticCurvePrivateKey:
     from cryptography.hazmat.primitives import serialization
     from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 
-    key = serialization.load_pem_private_key(its.key.encode(), None)
+    key = serialization.load_pem_private_key(identity.key.encode(), None)
     if not isinstance(key, EllipticCurvePrivateKey):
         raise ValueError("not an elliptic-curve key")
     return key

@@ -28,14 +28,14 @@ def secured(cluster: Cluster, vault: Vault) -> Cluster:
         agents=given.agents or AGENT,
         marathon=given.marathon or MARATHON,
     )
-    passwords = dict.fromkeys(each.zookeeper for each in vault.generations)
+    passwords = dict.fromkeys(generation.zookeeper for generation in vault.generations)
     login, *others = (Credentials(ZOOKEEPER_USER, Secret(source, password)) for password in passwords)
     zookeeper = cluster.zookeeper
     if not zookeeper.credentials:
         zookeeper = replace(zookeeper, credentials=login, other_logins=tuple(others))
     hosts = tuple(
-        replace(host, certificate=its.identity.certificate, key=Secret(source, its.identity.key))
-        if host.roles & MESOS_ROLES and (its := vault.certified(host.name))
+        replace(host, certificate=certified.identity.certificate, key=Secret(source, certified.identity.key))
+        if host.roles & MESOS_ROLES and (certified := vault.certified(host.name))
         else host
         for host in cluster.hosts
     )

@@ -64,14 +64,14 @@ def parse(content: bytes) -> Vault:
         vault = Vault(
             generations=tuple(
                 Generation(
-                    each["made"],
-                    Identity(*each["authority"]),
-                    each["passwords"],
-                    each.get("zookeeper") or document["zookeeper"],  # once all generations had the same
+                    stored["made"],
+                    Identity(*stored["authority"]),
+                    stored["passwords"],
+                    stored.get("zookeeper") or document["zookeeper"],  # once all generations had the same
                 )
-                for each in document["generations"]
+                for stored in document["generations"]
             ),
-            hosts={name: _certified(each) for name, each in document["hosts"].items()},
+            hosts={name: _certified(stored) for name, stored in document["hosts"].items()},
             keystore=document["keystore"],
             rotating=document.get("rotating", len(document["generations"]) > 1),
             retired=tuple(document.get("retired", ())),
@@ -90,8 +90,8 @@ def revocations(stored: Iterable[Any]) -> tuple[Revocation, ...]:
     return tuple(Revocation(host, tuple(fingerprints), exposed) for host, fingerprints, exposed in stored)
 
 
-def _certified(found: Mapping[str, Any]) -> Certified:
-    return Certified(Identity(*found["identity"]), found["keystore"], tuple(found["names"]), found["until"])
+def _certified(stored: Mapping[str, Any]) -> Certified:
+    return Certified(Identity(*stored["identity"]), stored["keystore"], tuple(stored["names"]), stored["until"])
 
 
 def completed(
@@ -119,7 +119,7 @@ def completed(
 def revocation(vault: Vault, host: str) -> Revocation:
     """What ends when a host leaves."""
     held = [vault.hosts[name] for name in (host, agent_principal(host)) if name in vault.hosts]
-    fingerprints = tuple(fingerprint(each.identity.certificate) for each in held)
+    fingerprints = tuple(fingerprint(certified.identity.certificate) for certified in held)
     was_server = host in vault.hosts and not host.startswith(ingress_principal(""))
     return Revocation(host, fingerprints, vault.newest.made if was_server else 0)
 
@@ -157,7 +157,7 @@ def _renewed(
     # A recovered authority cannot sign, and not all hosts may trust its successor yet.
     if present and (not is_due or vault.is_recovering):
         return present
-    signer = next(each.authority for each in vault.generations if each.authority.key)
+    signer = next(generation.authority for generation in vault.generations if generation.authority.key)
     return certificates.certified(signer, names, now, as_client=as_client)
 
 
@@ -181,7 +181,7 @@ def advance(cluster: Cluster) -> Vault:
         if not others:
             advanced = with_successor(replace(present, hosts={}), cluster)
         elif first is not newest:
-            former = (each for each in present.generations if each is not newest)
+            former = (generation for generation in present.generations if generation is not newest)
             advanced = replace(present, generations=(newest, *former), hosts={}, rotating=True)
         else:
             retired = (*present.retired, *(authority.fingerprint for authority in present.authorities[1:]))

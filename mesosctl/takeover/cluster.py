@@ -48,7 +48,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
     """
     draft = Draft()
     surveys: dict[str, Survey] = {}
-    found: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
+    by_role: dict[Role, dict[str, Mapping[str, str]]] = {role: {} for role in PROGRAMS}
     user, port = usual_login([host.target for host in hosts])
     draft.values["ssh"] = {
         "user": user,
@@ -65,7 +65,7 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
         chosen = _name(host, programs.get(Role.AGENT), registered, draft)
         surveys[chosen] = host.survey
         for role, settings in programs.items():
-            found[role][chosen] = settings
+            by_role[role][chosen] = settings
         draft.hosts[chosen] = _host(host, programs, draft)
         reached_at = {} if draft.hosts[chosen]["address"] == host.target.address else {"address": host.target.address}
         if ssh := {**reached_at, **own_login(host.target, user, port)}:
@@ -75,9 +75,9 @@ def describe(hosts: Sequence[Read], name: str | None, key_file: Path | None = No
             "no ZooKeeper, Mesos or Marathon was found on these hosts",
             fix="for new hosts, leave out --from: mesosctl init HOST...",
         )
-    others = _others(surveys, found, draft)
-    _settings(surveys, found, name, draft)
-    _known_names(hosts, found[Role.AGENT], registered, draft)
+    others = _others(surveys, by_role, draft)
+    _settings(surveys, by_role, name, draft)
+    _known_names(hosts, by_role[Role.AGENT], registered, draft)
     return draft, others
 
 
@@ -85,7 +85,7 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
     """The flags of a host's programs. Stopped programs count only if no other program of Mesos runs."""
     survey = host.survey
     running = {process.program for process in survey.processes}
-    found: dict[Role, Mapping[str, str]] = {}
+    by_role: dict[Role, Mapping[str, str]] = {}
     for role, program in PROGRAMS.items():
         settings = flags(survey, program)
         if settings is None:
@@ -94,8 +94,8 @@ def _programs(host: Read, draft: Draft) -> dict[Role, Mapping[str, str]]:
             if survey.starts_at_boot(program):
                 draft.remark(host.target.address, f"{program} starts at boot but is not running, so it is left out")
             continue
-        found[role] = settings
-    return found
+        by_role[role] = settings
+    return by_role
 
 
 def _name(host: Read, agent: Mapping[str, str] | None, registered: Mapping[str, str], draft: Draft) -> str:
@@ -140,20 +140,20 @@ def _is_address(text: str) -> bool:
 
 
 def _others(
-    surveys: Mapping[str, Survey], found: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
+    surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]], draft: Draft
 ) -> list[Other]:
     """Add the hosts of the cluster that were not read, if their roles are known from the others."""
     known = {name for survey in surveys.values() for name in survey.names()}
     known |= {str(keys["address"]) for keys in draft.hosts.values()} | {"localhost", "127.0.0.1"}
     by_address: dict[str, Other] = {}
-    for address, role, number, name in _mentioned(surveys, found):
+    for address, role, number, name in _mentioned(surveys, by_role):
         if address in known:
             continue
         other = by_address.setdefault(address, Other(address))
         other.roles.add(role)
         other.zookeeper_id = other.zookeeper_id or number
         other.name = other.name or name
-    _more_masters(by_address, found[Role.MASTER], draft)
+    _more_masters(by_address, by_role[Role.MASTER], draft)
     for other in by_address.values():
         named = next((name for survey in surveys.values() if (name := _looked_up(survey, other.address))), "")
         name = other.name or named or ("" if _is_address(other.address) else other.address)
@@ -176,7 +176,7 @@ def _free_id(draft: Draft, other: Other) -> int:
 
 
 def _mentioned(
-    surveys: Mapping[str, Survey], found: Mapping[Role, Mapping[str, Mapping[str, str]]]
+    surveys: Mapping[str, Survey], by_role: Mapping[Role, Mapping[str, Mapping[str, str]]]
 ) -> Iterator[tuple[str, Role, int | None, str]]:
     """The servers that the hosts mention: address, role, id and name."""
     for survey in surveys.values():
@@ -190,7 +190,7 @@ def _mentioned(
                 for line in content.splitlines():
                     if address := line.partition("#")[0].strip():
                         yield address, role, None, ""
-    for settings in (settings for programs in found.values() for settings in programs.items()):
+    for settings in (settings for programs in by_role.values() for settings in programs.items()):
         where = mesos.election(mesos.url_of(surveys[settings[0]], settings[1]))
         for server in where.servers if where else ():
             yield server.rpartition(":")[0].strip("[]") or server, Role.ZOOKEEPER, None, ""
@@ -219,11 +219,11 @@ def _looked_up(survey: Survey, address: str) -> str:
 
 def _settings(
     surveys: Mapping[str, Survey],
-    found: Mapping[Role, dict[str, Mapping[str, str]]],
+    by_role: Mapping[Role, dict[str, Mapping[str, str]]],
     name: str | None,
     draft: Draft,
 ) -> None:
-    masters, agents, marathons = (found[role] for role in PROGRAMS)
+    masters, agents, marathons = (by_role[role] for role in PROGRAMS)
     shown = next((flags["cluster"] for flags in masters.values() if flags.get("cluster")), "")
     draft.values["name"] = name or _cluster_name(shown) or "mesos"
     proxy.describe(surveys, draft)

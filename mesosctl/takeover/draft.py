@@ -69,11 +69,11 @@ class Draft:
         self.secrets.setdefault(variable, NeededSecret(variable, what))
         return f"env:{variable}"
 
-    def agree(self, found: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
-        """Set the settings that most hosts have, with a remark for the others. `found` are settings by host."""
+    def agree(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
+        """The settings that most hosts have. The other hosts get a remark."""
         agreed: dict[str, str] = {}
-        for name in dict.fromkeys(name for settings in found.values() for name in settings):
-            values = {host: settings.get(name) for host, settings in found.items()}
+        for name in dict.fromkeys(name for settings in by_host.values() for name in settings):
+            values = {host: settings.get(name) for host, settings in by_host.items()}
             [(common, _), *others] = Counter(values.values()).most_common()
             if common is not None:
                 agreed[name] = common

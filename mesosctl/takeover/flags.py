@@ -51,12 +51,12 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
     process = survey.process(program)
     if process:
         return _of_variables(process.environment, program) | _of_words(process.arguments, program)
-    found: dict[str, str] = {}
+    configured: dict[str, str] = {}
     there = False
     for path in FILES[program]:
         if path in survey.files:
             there = there or path.endswith("-env.sh")
-            found |= _of_variables(_sourced(survey.files[path]), program)
+            configured |= _of_variables(_sourced(survey.files[path]), program)
     for folder in FOLDERS[program]:
         for path, content in survey.files.items():
             if path.startswith(folder):
@@ -65,34 +65,36 @@ def flags(survey: Survey, program: str) -> dict[str, str] | None:
                 name, value = path.removeprefix(folder), content.strip()
                 kind, _, item = name.partition("/")
                 if item:  # a file for each attribute or resource
-                    found[kind] = ";".join(filter(None, (found.get(kind), f"{item}:{value}")))
+                    configured[kind] = ";".join(filter(None, (configured.get(kind), f"{item}:{value}")))
                 else:
-                    found |= _of_words([f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program)
-    if there and program != "marathon" and not {"zk", "master"} & found.keys():
+                    configured |= _of_words(
+                        [f"--{name[1:]}"] if name.startswith("?") else [f"--{name}={value}"], program
+                    )
+    if there and program != "marathon" and not {"zk", "master"} & configured.keys():
         url = survey.files.get("/etc/mesos/zk", "").strip()  # Mesosphere's start script reads it
         if url:
-            found["zk" if program == "mesos-master" else "master"] = url
-    return found if there else None
+            configured["zk" if program == "mesos-master" else "master"] = url
+    return configured if there else None
 
 
 def _of_variables(environment: Mapping[str, str], program: str) -> dict[str, str]:
-    prefix, found = PREFIX[program], {}
+    prefix, values = PREFIX[program], {}
     for flag, variable in SHORT.items():
         if variable in environment and program != "marathon":
-            found[flag] = environment[variable]
+            values[flag] = environment[variable]
     for name, value in environment.items():
         if name in MESOSPHERE and program != "marathon":
-            found[MESOSPHERE[name]] = value
+            values[MESOSPHERE[name]] = value
         if name.startswith(prefix) and name.removeprefix(prefix).lower() not in NO_FLAGS:
-            found[name.removeprefix(prefix).lower()] = value
+            values[name.removeprefix(prefix).lower()] = value
         elif name in LIBPROCESS and program != "marathon":
-            found[name] = value
-    return found
+            values[name] = value
+    return values
 
 
 def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
     """Parse the flags of a command line. Those of Marathon may have their value in the next word."""
-    found: dict[str, str] = {}
+    values: dict[str, str] = {}
     words = [word for word in arguments if word]
     for index, word in enumerate(words):
         match = re.fullmatch(r"--([A-Za-z][\w-]*)(?:=(.*))?", word, re.DOTALL)
@@ -100,15 +102,15 @@ def _of_words(arguments: Sequence[str], program: str) -> dict[str, str]:
             continue
         name, value = match[1], match[2]
         if value is not None:
-            found[name] = value
+            values[name] = value
         elif program == "marathon":
             following = words[index + 1] if index + 1 < len(words) else "--"
-            found[name] = "" if following.startswith("--") else following
+            values[name] = "" if following.startswith("--") else following
         elif name.startswith("no-"):
-            found[name.removeprefix("no-")] = "false"
+            values[name.removeprefix("no-")] = "false"
         else:
-            found[name] = "true"
-    return found
+            values[name] = "true"
+    return values
 
 
 def _sourced(text: str) -> dict[str, str]:
@@ -120,10 +122,10 @@ def _sourced(text: str) -> dict[str, str]:
         except ValueError:
             continue
         lines += _assignments(words)
-    found = variables(lines)
-    for name, value in found.items():
-        found[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: found.get(match[1], match[0]), value)
-    return found
+    assigned = variables(lines)
+    for name, value in assigned.items():
+        assigned[name] = re.sub(r"\$\{?(\w+)\}?", lambda match: assigned.get(match[1], match[0]), value)
+    return assigned
 
 
 def _assignments(words: Iterable[str]) -> list[str]:

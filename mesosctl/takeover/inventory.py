@@ -77,7 +77,9 @@ def _key(place: Place, value: Any, indent: str) -> Iterator[Line]:
         return
     yield place, f"{indent}{flow(place[-1])}:"
     known = keys_of(place)
-    for name, item in sorted(value.items(), key=lambda each: known.index(each[0]) if each[0] in known else len(known)):
+    for name, item in sorted(
+        value.items(), key=lambda entry: known.index(entry[0]) if entry[0] in known else len(known)
+    ):
         yield from _key((*place, name), item, indent + "  ")
 
 

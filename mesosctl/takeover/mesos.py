@@ -49,24 +49,24 @@ def url_of(survey: Survey, flags: Mapping[str, str]) -> str:
     return survey.files.get(value.removeprefix("file://"), "").strip() if value.startswith("file://") else value
 
 
-def masters(found: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
+def masters(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Sets the keys below `mesos` that masters have."""
-    agreed = draft.agree(_known(found, "mesos-master", draft), "mesos-master")
-    _elected(agreed.pop("zk", ""), surveys, found, ("mesos", "zk_path"), draft)
+    agreed = draft.agree(_known(by_host, "mesos-master", draft), "mesos-master")
+    _elected(agreed.pop("zk", ""), surveys, by_host, ("mesos", "zk_path"), draft)
     quorum = agreed.pop("quorum", "")
     if quorum and quorum != str(sum(Role.MASTER in keys["roles"] for keys in draft.hosts.values()) // 2 + 1):
         draft.set(("mesos", "quorum"), plain(quorum))
     _set(agreed, OWNED_MASTER, ("mesos", "master", "flags"), draft)
 
 
-def agents(found: Flags, draft: Draft) -> None:
+def agents(by_host: Flags, draft: Draft) -> None:
     """Sets the keys below `mesos.agent`, and the attributes and resources of each agent."""
     every = sum(Role.AGENT in keys["roles"] for keys in draft.hosts.values())
-    known = _known(found, "mesos-agent", draft)
+    known = _known(by_host, "mesos-agent", draft)
     for name in ("attributes", "resources"):
-        each = {host: flags.pop(name, "") for host, flags in known.items()}
-        pairs = {host: _pairs(text, name, host, draft) for host, text in each.items()}
-        if 1 < len(pairs) == every and len({tuple(each.items()) for each in pairs.values()}) == 1:
+        of_hosts = {host: flags.pop(name, "") for host, flags in known.items()}
+        pairs = {host: _pairs(text, name, host, draft) for host, text in of_hosts.items()}
+        if 1 < len(pairs) == every and len({tuple(values.items()) for values in pairs.values()}) == 1:
             draft.set(("mesos", "agent", name), next(iter(pairs.values())))
             continue
         for host, values in pairs.items():
@@ -79,21 +79,24 @@ def agents(found: Flags, draft: Draft) -> None:
     _set(agreed, OWNED_AGENT, ("mesos", "agent", "flags"), draft)
 
 
-def marathons(found: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
+def marathons(by_host: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Sets the keys below `marathon`."""
-    flags = {host: {name: value for name, value in each.items() if name not in OF_HOST} for host, each in found.items()}
+    flags = {
+        host: {name: value for name, value in host_flags.items() if name not in OF_HOST}
+        for host, host_flags in by_host.items()
+    }
     agreed = draft.agree(flags, "Marathon")
     agreed.pop("master", None)
-    _elected(agreed.pop("zk", ""), surveys, found, ("marathon", "zk_path"), draft)
+    _elected(agreed.pop("zk", ""), surveys, by_host, ("marathon", "zk_path"), draft)
     draft.set(("marathon", "port"), plain(agreed.pop("http_port", "8080")))
     for name, value in agreed.items():
         if name in MARATHON_SECRETS:
-            value = draft.secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(found)}")
+            value = draft.secret(f"MARATHON_{name.upper()}", f"Marathon's {name}, as on {', '.join(by_host)}")
         elif holds_secret(name, value):
             draft.remark("", f"Marathon has a secret in its flag {name}, which the inventory cannot refer to")
             continue
         draft.set(("marathon", "flags", name), plain(value))
-    homes = {host: surveys[host].marathon_home for host in found}
+    homes = {host: surveys[host].marathon_home for host in by_host}
     for host, home in homes.items():
         if not home:
             script = f"{default(('marathon', 'home'))}/bin/start"
@@ -102,9 +105,9 @@ def marathons(found: Flags, surveys: Mapping[str, Survey], draft: Draft) -> None
         draft.set(("marathon", "home"), home)
 
 
-def _elected(url: str, surveys: Mapping[str, Survey], found: Flags, place: tuple[str, ...], draft: Draft) -> None:
+def _elected(url: str, surveys: Mapping[str, Survey], by_host: Flags, place: tuple[str, ...], draft: Draft) -> None:
     """The path in ZooKeeper, and the login that goes with it."""
-    host = next(iter(found))
+    host = next(iter(by_host))
     where = election(url_of(surveys[host], {"zk": url}))
     if not where:
         if url:
@@ -116,11 +119,11 @@ def _elected(url: str, surveys: Mapping[str, Survey], found: Flags, place: tuple
         draft.values.setdefault("zookeeper", {})["credentials"] = {"username": where.username, "password": password}
 
 
-def _known(found: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
+def _known(by_host: Flags, program: str, draft: Draft) -> dict[str, dict[str, str]]:
     """The flags that an inventory can contain. Flags that are secrets themselves are left out."""
     known = catalogue(program.removeprefix("mesos-"))
     chosen: dict[str, dict[str, str]] = {}
-    for host, flags in found.items():
+    for host, flags in by_host.items():
         chosen[host] = dict(DEFAULTS[program])
         for name, value in flags.items():
             own = name if name in known or name.startswith("LIBPROCESS_") else name.replace("slave", "agent")

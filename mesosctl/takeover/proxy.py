@@ -37,22 +37,22 @@ class FoundSetting(NamedTuple):
 
 def describe(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Sets the keys below `proxy`, if any host uses one."""
-    found = {host: list(_settings(survey)) for host, survey in surveys.items()}
-    every = [setting for settings in found.values() for setting in settings]
+    by_host = {host: list(_settings(survey)) for host, survey in surveys.items()}
+    every = [setting for settings in by_host.values() for setting in settings]
     addresses = [setting for setting in every if setting.kind != "no"]
     if not addresses:
         return
     chosen = _most_common(addresses)
     for kind, address in chosen.items():
         draft.values.setdefault("proxy", {})[kind] = _without_login(address)
-    _login(chosen, found, draft)
+    _login(chosen, by_host, draft)
     _exceptions([setting.value for setting in every if setting.kind == "no"], draft)
     tools = {setting.tool for setting in addresses}
     if any(survey.sudo_keeps_proxy for survey in surveys.values()):
         tools.add("sudo")
     if off := {tool: False for tool in (*TOOLS, "sudo") if tool not in tools}:
         draft.values["proxy"]["tools"] = off
-    for host, settings in found.items():
+    for host, settings in by_host.items():
         _remark_other_proxies(host, settings, chosen, draft)
         _remark_unset_tools(host, settings, tools, draft)
 
@@ -121,10 +121,10 @@ def _assignments(tool: str, text: str) -> Iterator[FoundSetting]:
 
 def _maven(text: str) -> Iterator[FoundSetting]:
     for proxy in re.findall(r"<proxy>(.*?)</proxy>", text, re.DOTALL):
-        found = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", proxy))
-        if found.get("active", "true") == "true" and "host" in found:
-            protocol = "https" if found.get("protocol") == "https" else "http"
-            yield FoundSetting("maven", protocol, _address(f"http://{found['host']}:{found.get('port', '8080')}"))
+        fields = dict(re.findall(r"<(\w+)>\s*([^<]*?)\s*</", proxy))
+        if fields.get("active", "true") == "true" and "host" in fields:
+            protocol = "https" if fields.get("protocol") == "https" else "http"
+            yield FoundSetting("maven", protocol, _address(f"http://{fields['host']}:{fields.get('port', '8080')}"))
 
 
 def _address(text: str) -> str:
@@ -137,12 +137,14 @@ def _without_login(address: str) -> str:
     return re.sub(r"://.*@", "://", address)
 
 
-def _login(chosen: Mapping[str, str], found: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
+def _login(chosen: Mapping[str, str], by_host: Mapping[str, list[FoundSetting]], draft: Draft) -> None:
     for address in chosen.values():
         if match := re.search(r"://([^:@/]*)(:.*)?@", address):
             draft.values["proxy"]["username"] = match[1]
             if match[2]:
-                host = next(host for host, settings in found.items() if any(each.value == address for each in settings))
+                host = next(
+                    host for host, settings in by_host.items() if any(setting.value == address for setting in settings)
+                )
                 what = f"the password of {match[1]} at the proxy, as on {host}"
                 draft.values["proxy"]["password"] = draft.secret("PROXY_PASSWORD", what)
             return
@@ -152,19 +154,19 @@ def _exceptions(lists: list[str], draft: Draft) -> None:
     """Names, domains and networks that are reached directly. The cluster's own hosts are added anyway."""
     words = dict.fromkeys(word.strip() for text in lists for word in text.split(",") if word.strip())
     hosts: list[str] = list(NoProxy().hosts)
-    found: dict[str, Any] = {"domains": [], "cidrs": []}
+    by_kind: dict[str, Any] = {"domains": [], "cidrs": []}
     own = {name for host, keys in draft.hosts.items() for name in (host, keys.get("address"))}
     for word in words:
         if "/" in word:
             try:
-                found["cidrs"].append(str(ipaddress.ip_network(word, strict=False)))
+                by_kind["cidrs"].append(str(ipaddress.ip_network(word, strict=False)))
             except ValueError:
                 draft.remark("", f"no_proxy has {word}, which is not a network")
         elif word.startswith((".", "*.")):
-            found["domains"].append(word.lstrip("*."))
+            by_kind["domains"].append(word.lstrip("*."))
         elif word not in own and word not in hosts:
             hosts.append(word)
-    chosen = {name: tuple(dict.fromkeys(values)) for name, values in found.items() if values}
+    chosen = {name: tuple(dict.fromkeys(values)) for name, values in by_kind.items() if values}
     if tuple(hosts) != NoProxy().hosts:
         chosen["hosts"] = tuple(hosts)
     if chosen:

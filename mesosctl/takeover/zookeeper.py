@@ -25,12 +25,12 @@ def settings(survey: Survey) -> dict[str, str]:
     """The settings of a host's zoo.cfg, read as java.util.Properties does; none without a server."""
     if not survey.zookeeper:
         return {}
-    found = {}
+    properties = {}
     for line in survey.files.get(survey.zookeeper.path, "").splitlines():
         match = re.match(r"\s*([^#!\s=:][^\s=:]*)\s*[=:\s]\s*(.*?)\s*$", line)
         if match:
-            found[match[1]] = re.sub(r"\\(.)", r"\1", match[2])
-    return found
+            properties[match[1]] = re.sub(r"\\(.)", r"\1", match[2])
+    return properties
 
 
 def peers(survey: Survey) -> Mapping[int, Peer]:
@@ -93,11 +93,11 @@ def _ports(surveys: Mapping[str, Survey], draft: Draft) -> None:
 
 def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
     """Read a server's command line: the directory of its log, its heap and its user."""
-    found: dict[str, dict[str, str]] = {}
+    by_host: dict[str, dict[str, str]] = {}
     for host, survey in surveys.items():
         process = survey.process("zookeeper")
         words = process.arguments if process else ()
-        about = found[host] = {}
+        about = by_host[host] = {}
         if owner := process.user if process else survey.zookeeper and survey.zookeeper.owner:
             about["user"] = owner
         for word in words:
@@ -111,5 +111,5 @@ def _process(surveys: Mapping[str, Survey], draft: Draft) -> None:
                 draft.remark(host, f"{what}zookeeper.tarball names that release")
             if match := re.fullmatch(r"-Xmx([0-9]+)([mMgG])", word):
                 about["heap"] = str(int(match[1]) * (1024 if match[2] in "gG" else 1))
-    for name, value in draft.agree(found, "ZooKeeper").items():
+    for name, value in draft.agree(by_host, "ZooKeeper").items():
         draft.set(("zookeeper", name), plain(value))

@@ -70,14 +70,14 @@ class Endpoints:
     def of(self, host: Host) -> SshEndpoint:
         """The endpoint of a host, with its bastions. Raises MesosctlError for an unreadable OpenSSH configuration."""
         address, ssh = destination(host)
-        found = self._settings(address, ssh, host.name)
+        configured = self._settings(address, ssh, host.name)
         return self._endpoint(
             host.name,
             ssh,
-            found,
+            configured,
             name=host.name,
             host_keys=host.host_keys,
-            jump=self._chain(host, host.ssh.jump or found.proxy_jump),
+            jump=self._chain(host, host.ssh.jump or configured.proxy_jump),
             direct=host.ssh.jump is not None,
         )
 
@@ -104,15 +104,15 @@ class Endpoints:
             port = None if listed.ssh.address and port == listed.ssh.port else port
             address, base = destination(listed)
         ssh = replace(base, user=user or base.user, port=port or base.port)
-        found = self._settings(address, ssh, host.name)
-        if behind is None and base.jump is None and found.proxy_jump:
+        configured = self._settings(address, ssh, host.name)
+        if behind is None and base.jump is None and configured.proxy_jump:
             # The first of a chain may have bastions of its own; ProxyJump below `Host *` names the chain itself again.
-            others = [each for each in found.proxy_jump.split(",") if _address(each.strip()) not in passed]
+            others = [hop for hop in configured.proxy_jump.split(",") if _address(hop.strip()) not in passed]
             behind = self._chain(host, ",".join(others), passed)
         return self._endpoint(
             host.name,
             ssh,
-            found,
+            configured,
             name=name,
             host_keys=listed.host_keys if listed else (),
             jump=behind,
@@ -124,7 +124,7 @@ class Endpoints:
         self,
         host: str,
         ssh: Ssh,
-        found: Settings,
+        configured: Settings,
         *,
         name: str,
         host_keys: tuple[str, ...],
@@ -134,24 +134,24 @@ class Endpoints:
     ) -> SshEndpoint:
         """The inventory's settings, completed by the configuration's. `direct`: its ProxyCommand does not count."""
         default = Ssh()
-        keys = (ssh.key.expanduser(),) if ssh.key else found.identity_files
+        keys = (ssh.key.expanduser(),) if ssh.key else configured.identity_files
         return SshEndpoint(
             host=host,
             name=name,
-            address=found.hostname,
-            port=(found.port or ssh.port) if ssh.port == default.port else ssh.port,
-            user=(found.user or ssh.user) if ssh.user == default.user else ssh.user,
+            address=configured.hostname,
+            port=(configured.port or ssh.port) if ssh.port == default.port else ssh.port,
+            user=(configured.user or ssh.user) if ssh.user == default.user else ssh.user,
             identities=tuple(SshIdentity(path, ssh.passphrase) for path in keys),
             password=ssh.password,
             host_keys=host_keys,
             timeout=ssh.connect_timeout,
             jump=jump,
             bastion=bastion,
-            proxy_command=None if jump or direct else found.proxy_command,
-            certificates=found.certificate_files,
-            agent=found.identity_agent,
-            host_key_alias=found.host_key_alias,
-            known_hosts=found.known_hosts_files,
+            proxy_command=None if jump or direct else configured.proxy_command,
+            certificates=configured.certificate_files,
+            agent=configured.identity_agent,
+            host_key_alias=configured.host_key_alias,
+            known_hosts=configured.known_hosts_files,
         )
 
     def _settings(self, address: str, ssh: Ssh, host: str) -> Settings:
@@ -162,9 +162,9 @@ class Endpoints:
             return Settings(hostname=address)
         port = None if ssh.port == default.port else ssh.port
         if ssh.user == default.user:
-            found = configuration.settings(address, port=port, host=host)
-            if found.user or not configuration.by_user:
-                return found
+            configured = configuration.settings(address, port=port, host=host)
+            if configured.user or not configuration.by_user:
+                return configured
         return configuration.settings(address, user=ssh.user, port=port, host=host)
 
     def _configuration(self, path: Path | None) -> SshConfiguration | None:
@@ -186,13 +186,13 @@ def destination(host: Host) -> tuple[str, Ssh]:
 @once_per_cluster
 def _places(cluster: Cluster) -> dict[str | tuple[str, int], Host]:
     """The hosts by name, and by address and SSH port; the first one if several share these."""
-    found: dict[str | tuple[str, int], Host] = {}
+    places: dict[str | tuple[str, int], Host] = {}
     for host in cluster.hosts:
-        found.setdefault(host.name, host)
-        found.setdefault((host.address, host.ssh.port), host)
+        places.setdefault(host.name, host)
+        places.setdefault((host.address, host.ssh.port), host)
         address, ssh = destination(host)
-        found.setdefault((address, ssh.port), host)
-    return found
+        places.setdefault((address, ssh.port), host)
+    return places
 
 
 def _address(bastion: str) -> str:

@@ -69,23 +69,23 @@ def scan(cluster: Cluster, hosts: Sequence[Host], *, parallel: int = 32) -> list
             scanner.transport.interrupt()  # otherwise leaving the pool would wait for all hosts
             raise
     scanner.transport.close()
-    found = [*scanner.found.values(), *(finding for finding in failed if finding)]
+    scans = [*scanner.found.values(), *(finding for finding in failed if finding)]
     order = {host.name: number for number, host in enumerate(hosts)}
-    return sorted(found, key=lambda finding: order.get(finding.host, -1))
+    return sorted(scans, key=lambda finding: order.get(finding.host, -1))
 
 
 def listed(cluster: Cluster, hosts: Sequence[Host]) -> list[HostKeyScan]:
     """The stored keys of hosts and their bastions. Does not contact them: the state is known or unknown."""
     endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
-    found: dict[tuple[str, int], HostKeyScan] = {}
+    by_address: dict[tuple[str, int], HostKeyScan] = {}
     for host in hosts:
         endpoint: SshEndpoint | None = endpoints.of(host)
         while endpoint is not None:
             stored = trusted.stored(endpoint)
             state = State.KNOWN if stored.keys or stored.authorities else State.UNKNOWN
-            found.setdefault((endpoint.address, endpoint.port), _finding(endpoint, host, state, stored))
+            by_address.setdefault((endpoint.address, endpoint.port), _finding(endpoint, host, state, stored))
             endpoint = endpoint.jump
-    return list(found.values())
+    return list(by_address.values())
 
 
 class _Scanner:

@@ -174,6 +174,6 @@ def _certificate_flaw(endpoint: SshEndpoint, stored: Stored, key: HostKey) -> st
 
     if not key.certificate:
         return "it presents no certificate"
-    authorities, revoked = ({each.blob for each in keys} for keys in (stored.authorities, stored.revoked))
+    authorities, revoked = ({entry.blob for entry in keys} for keys in (stored.authorities, stored.revoked))
     reason = flaw(key.certificate, endpoint.host_key_alias or endpoint.address, authorities, revoked)
     return reason and f"its certificate {reason}"

@@ -137,7 +137,7 @@ class Keyring:
         for candidate in own:
             yield from _certified(candidate, certificates)
         tried = {candidate.key.asbytes() for candidate in own}
-        shared = [each for each in self._shared(endpoint, problems) if each.key.asbytes() not in tried]
+        shared = [candidate for candidate in self._shared(endpoint, problems) if candidate.key.asbytes() not in tried]
         for candidate in sorted(shared, key=lambda candidate: candidate.key.asbytes() != self._favourite):
             yield from _certified(candidate, certificates)
 
@@ -177,12 +177,12 @@ class Keyring:
         home = Path("~/.ssh").expanduser()
         for path in (self._cluster_key, *(home / name for name in DEFAULT_KEYS)):
             try:
-                found = self.load(SshIdentity(path))
+                loaded = self.load(SshIdentity(path))
             except LockedKey as error:
                 problems.append(str(error))
                 continue
-            if found is not None:
-                yield Candidate(f"key {path}", found)
+            if loaded is not None:
+                yield Candidate(f"key {path}", loaded)
 
     def _agent_keys(self, endpoint: SshEndpoint, problems: list[str]) -> tuple[PKey, ...]:
         path = os.environ.get("SSH_AUTH_SOCK", "") if endpoint.agent is None else str(endpoint.agent)

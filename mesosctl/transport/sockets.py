@@ -204,21 +204,21 @@ class Connector:
 
         threading.Thread(target=ask, daemon=True).start()
         deadline = time.monotonic() + timeout
-        found: list[AddressInfo] | Exception = TimeoutError("the DNS server is not responding")
+        outcome: list[AddressInfo] | Exception = TimeoutError("the DNS server is not responding")
         while time.monotonic() < deadline:
             self._check_stopped(host)
             with contextlib.suppress(queue.Empty):
-                found = answer.get(timeout=0.5)
+                outcome = answer.get(timeout=0.5)
                 break
-        if isinstance(found, Exception):
-            reason = found.strerror if isinstance(found, OSError) and found.strerror else str(found)
+        if isinstance(outcome, Exception):
+            reason = outcome.strerror if isinstance(outcome, OSError) and outcome.strerror else str(outcome)
             raise TransportError(
                 "unresolvable",
                 f"the name {address} does not resolve ({reason})",
                 host=host,
                 fix="correct the host's address in the inventory, or the DNS settings of this machine",
             )
-        return found
+        return outcome
 
     def _check_stopped(self, host: str) -> None:
         if self._stopped.is_set():

@@ -443,7 +443,7 @@ class Forwarder:
 
     def dial(self, host: str, port: int, *, via: Host | None = None) -> socket.socket:
         """A connection to a port of a host, given by name or address. Raises TransportError."""
-        known = next((each for each in self._cluster.hosts if host in (each.name, each.address)), None)
+        known = next((member for member in self._cluster.hosts if host in (member.name, member.address)), None)
         via = via or known or self._entry
         connection = self.connection(via)
         target = known.address if known else host

@@ -80,14 +80,14 @@ class Condition:
     patterns: tuple[str, ...]
     negated: bool = False
 
-    def holds(self, name: str, found: Mapping[str, list[str]]) -> bool:
+    def holds(self, name: str, values: Mapping[str, list[str]]) -> bool:
         """Whether the criterion matches a server, given the settings found so far."""
         if self.criterion == "name":
             return matches(name, self.patterns)
         subject = {
-            "host": _expand(found.get("hostname", [name])[0], {"h": name}).lower(),
+            "host": _expand(values.get("hostname", [name])[0], {"h": name}).lower(),
             "originalhost": name.lower(),
-            "user": found.get("user", [_me().pw_name])[0],
+            "user": values.get("user", [_me().pw_name])[0],
             "localuser": _me().pw_name,
         }[self.criterion]
         return matches(subject, self.patterns) is not self.negated
@@ -159,36 +159,36 @@ class SshConfiguration:
         return future.result()
 
     def _evaluate(self, name: str, user: str | None, port: int | None) -> Settings:
-        found: dict[str, list[str]] = {"user": [user]} if user else {}
+        values: dict[str, list[str]] = {"user": [user]} if user else {}
         decided: dict[int, bool] = {}
 
         def holds(condition: Condition) -> bool:
             """Evaluated at the start of the block, so the block's own settings do not count."""
             if id(condition) not in decided:
-                decided[id(condition)] = condition.holds(name, found)
+                decided[id(condition)] = condition.holds(name, values)
             return decided[id(condition)]
 
         for line in self.lines:
-            if line.keyword in found and line.keyword not in LISTS:
+            if line.keyword in values and line.keyword not in LISTS:
                 continue
             if all(map(holds, line.conditions)):
-                found.setdefault(line.keyword, []).append(line.value)
+                values.setdefault(line.keyword, []).append(line.value)
                 if line.keyword == "proxycommand" or (line.keyword == "proxyjump" and line.value.lower() != "none"):
-                    found.setdefault("proxyjump", ["none"])  # the first of the two disables the other
-                    found.setdefault("proxycommand", ["none"])
-        hostname = _expand(found.get("hostname", [name])[0], {"h": name}).lower()
-        return self._settings(found | {"hostname": [hostname]}, name, port)
+                    values.setdefault("proxyjump", ["none"])  # the first of the two disables the other
+                    values.setdefault("proxycommand", ["none"])
+        hostname = _expand(values.get("hostname", [name])[0], {"h": name}).lower()
+        return self._settings(values | {"hostname": [hostname]}, name, port)
 
-    def _settings(self, found: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
-        """The settings as mesosctl needs them. `found`: the values as the configuration writes them."""
+    def _settings(self, configured: Mapping[str, list[str]], name: str, port: int | None) -> Settings:
+        """The settings as mesosctl needs them. `configured`: the values as the configuration writes them."""
 
         def first(keyword: str) -> str | None:
-            value = found.get(keyword, ["none"])[0]
+            value = configured.get(keyword, ["none"])[0]
             return None if value.lower() == "none" else value
 
         me = _me()
-        hostname, user = found["hostname"][0], found["user"][0] if "user" in found else None
-        number = port or int(found.get("port", ["0"])[0]) or None
+        hostname, user = configured["hostname"][0], configured["user"][0] if "user" in configured else None
+        number = port or int(configured.get("port", ["0"])[0]) or None
         tokens = {"h": hostname, "n": name, "p": str(number or Ssh().port), "r": user or Ssh().user}
         local = {"d": me.pw_dir, "u": me.pw_name, "i": str(me.pw_uid), "k": first("hostkeyalias") or name}
         local |= {"L": socket.gethostname().partition(".")[0], "l": socket.gethostname()}
@@ -204,13 +204,13 @@ class SshConfiguration:
         command, jump = first("proxycommand"), first("proxyjump")
         if command and first("proxyusefdpass") == "yes":
             raise Unreadable("ProxyUseFdpass is not supported: use a ProxyCommand that carries the connection itself")
-        agent = _variable(found.get("identityagent", ["SSH_AUTH_SOCK"])[0])
+        agent = _variable(configured.get("identityagent", ["SSH_AUTH_SOCK"])[0])
         return Settings(
             hostname=hostname,
             user=user,
             port=number,
-            identity_files=paths(found.get("identityfile", ())),
-            certificate_files=paths(found.get("certificatefile", ())),
+            identity_files=paths(configured.get("identityfile", ())),
+            certificate_files=paths(configured.get("certificatefile", ())),
             identity_agent=None if agent == "SSH_AUTH_SOCK" else next(iter(paths([agent])), NO_AGENT),
             proxy_jump=jump and _expand(jump, tokens),
             proxy_command=command and _expand(command, tokens),
@@ -262,16 +262,16 @@ class SshConfiguration:
 
     def _configured(self, printed: str, user: str | None) -> dict[str, list[str]]:
         """The values that `ssh -G` has printed, without OpenSSH's own defaults for keys, known hosts and the user."""
-        found: dict[str, list[str]] = {}
+        configured: dict[str, list[str]] = {}
         keys = self._written("identityfile")  # it lists its default keys if the configuration names none
         for keyword, _, value in (line.partition(" ") for line in printed.splitlines()):
             if keyword in KNOWN_HOSTS and not self._written(keyword):
                 continue
             if keyword in SINGLE | LISTS and (keyword != "identityfile" or value in keys):
-                found.setdefault(keyword, []).append(value)
-        if not user and found["user"] == [_me().pw_name] and found["user"][0] not in self._written("user"):
-            del found["user"]  # the user who runs this, because the configuration names none
-        return found
+                configured.setdefault(keyword, []).append(value)
+        if not user and configured["user"] == [_me().pw_name] and configured["user"][0] not in self._written("user"):
+            del configured["user"]  # the user who runs this, because the configuration names none
+        return configured
 
     def _refused(self, said: list[str], name: str, host: str) -> MesosctlError:
         """Why `ssh -G` failed: for all hosts, or for this one."""
@@ -378,8 +378,8 @@ def _unreadable(file: Path, why: str) -> MesosctlError:
 
 def _split(line: str) -> tuple[str, str]:
     """The keyword, in lower case, and the rest of the line; one `=` may separate them."""
-    found = re.match(r"""\s*([^\s="#]+)(?:\s*=\s*|\s+|(?=")|$)(.*)""", line)
-    return (found[1].lower(), found[2].rstrip()) if found else ("", "")
+    match = re.match(r"""\s*([^\s="#]+)(?:\s*=\s*|\s+|(?=")|$)(.*)""", line)
+    return (match[1].lower(), match[2].rstrip()) if match else ("", "")
 
 
 def _words(text: str) -> list[str]:
@@ -387,13 +387,13 @@ def _words(text: str) -> list[str]:
     words: list[str] = []
     rest = text.lstrip()
     while rest and not rest.startswith("#"):
-        found = re.match(r"""(?:\\["'\\ ]|"(?:\\["\\]|[^"])*"|'(?:\\['\\]|[^'])*'|[^\s"'])+""", rest)
-        if found is None:
+        match = re.match(r"""(?:\\["'\\ ]|"(?:\\["\\]|[^"])*"|'(?:\\['\\]|[^'])*'|[^\s"'])+""", rest)
+        if match is None:
             raise Unreadable("a quote is not closed")
-        words.append(re.sub(r"""\\(["'\\ ])|["']""", lambda part: part[1] or "", found[0]))
-        if rest[found.end() :][:1] in ('"', "'"):
+        words.append(re.sub(r"""\\(["'\\ ])|["']""", lambda part: part[1] or "", match[0]))
+        if rest[match.end() :][:1] in ('"', "'"):
             raise Unreadable("a quote is not closed")
-        rest = rest[found.end() :].lstrip()
+        rest = rest[match.end() :].lstrip()
     return words
 
 
@@ -411,12 +411,12 @@ def _port(text: str) -> str:
 def _expand(text: str, tokens: Mapping[str, str]) -> str:
     """Replace the tokens of ssh_config(5): `%h`, `%%` …"""
 
-    def token(found: re.Match[str]) -> str:
-        if found[1] == "%":
+    def token(match: re.Match[str]) -> str:
+        if match[1] == "%":
             return "%"
-        if found[1] not in tokens:
-            raise Unreadable(f"the token %{found[1]} is not supported in {text}")
-        return tokens[found[1]]
+        if match[1] not in tokens:
+            raise Unreadable(f"the token %{match[1]} is not supported in {text}")
+        return tokens[match[1]]
 
     return re.sub(r"%(.?)", token, text)
 
@@ -426,7 +426,7 @@ def _environment(text: str) -> str:
     names = re.findall(r"\$\{([^}]*)\}", text)
     if any(name not in os.environ for name in names):
         return ""
-    return re.sub(r"\$\{([^}]*)\}", lambda found: os.environ[found[1]], text)
+    return re.sub(r"\$\{([^}]*)\}", lambda match: os.environ[match[1]], text)
 
 
 def _variable(agent: str) -> str:

@@ -81,8 +81,8 @@ def host_refused(endpoint: SshEndpoint, said: str) -> TransportError:
 def _known_reason(host: str, user: str, said: str, what: str) -> TransportError | None:
     """The error for a reason that the host has given, if it is known."""
     for cause, sign, fix in SIGNS:
-        if found := re.search(sign, said, re.IGNORECASE):
-            name = found[1] if cause == "wrong-user" else ""
+        if match := re.search(sign, said, re.IGNORECASE):
+            name = match[1] if cause == "wrong-user" else ""
             return TransportError(
                 cause, f"{what}; the host says: {_one_line(said)}", host=host, fix=fix.format(user=user, found=name)
             )
@@ -137,8 +137,8 @@ def _both_offers(mismatch: Mismatch) -> str:
 
 def _lines(error: NoCommonAlgorithm) -> str:
     """Whole lines, because sshd reads only the first line of each directive."""
-    lines = [f"`{each.keyword} {','.join([*each.server, each.advised])}`" for each in error.mismatches]
-    keys = any(each.keyword == "HostKeyAlgorithms" for each in error.mismatches)
+    lines = [f"`{mismatch.keyword} {','.join([*mismatch.server, mismatch.advised])}`" for mismatch in error.mismatches]
+    keys = any(mismatch.keyword == "HostKeyAlgorithms" for mismatch in error.mismatches)
     return (
         "create the missing host keys (ssh-keygen -A), " if keys else ""
     ) + f"put {' and '.join(lines)} at the top of /etc/ssh/sshd_config on the host, and reload sshd"

@@ -139,7 +139,7 @@ def for_any_shell(script: str) -> str:
     """A command line that makes sh run a script, whatever shell parses the line."""
     if PLAIN.fullmatch(script):
         return script
-    coded = re.sub(r"[^\w ./-]", lambda found: "".join(f"\\0{byte:03o}" for byte in found[0].encode()), script)
+    coded = re.sub(r"[^\w ./-]", lambda match: "".join(f"\\0{byte:03o}" for byte in match[0].encode()), script)
     return f"""exec sh -c 'eval "$(printf %b "$0")"' '{coded}'"""
 
 

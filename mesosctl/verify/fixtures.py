@@ -73,9 +73,9 @@ class Fixtures:
         the whole cluster it may be another host if the node cannot be reached, but none that must not see passwords."""
         if self._place != WHOLE:
             return self._on(self._cluster.host(self._place))
-        for each in (node, *(host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)):
+        for candidate in (node, *(host for host in self._cluster.hosts if host.is_server or not self._cluster.vault)):
             with suppress(TransportError):
-                return self._on(each)
+                return self._on(candidate)
         return self._on(node)
 
     def _on(self, node: Node) -> Host:
@@ -98,8 +98,8 @@ def check_of(item: pytest.Item) -> Scope:
     if not mark:
         assert isinstance(item, pytest.Function)
         return Scope(None, None, once="node" not in item.fixturenames)
-    found: Scope = mark.args[0]
-    return found
+    scope: Scope = mark.args[0]
+    return scope
 
 
 def place_of(item: pytest.Item) -> str:

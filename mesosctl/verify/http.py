@@ -61,7 +61,7 @@ def _login(cluster: Cluster, node: Node, role: Role, sender: str) -> Login | Non
 def anonymous_statuses(host: Host, url: str, requests: Sequence[str]) -> list[int]:
     """The statuses of requests (`METHOD path`) without a login and without a body, all on one connection."""
     server = urlsplit(url)
-    lines = [line for each in requests for line in (f"{each} HTTP/1.1", f"Host: {server.netloc}", "")]
+    lines = [line for request in requests for line in (f"{request} HTTP/1.1", f"Host: {server.netloc}", "")]
     answers = _exchange(host, server, [*lines[:-1], "Connection: close", ""])
     return [int(status) for status in re.findall(r"HTTP/1\.1 (\d{3}) ", answers)]
 
@@ -87,10 +87,10 @@ class _Said(io.BytesIO):
 
 def answering(ask: Ask, cluster: Cluster, role: Role, path: str) -> dict[str, HttpAnswer]:
     """The answers of all responding hosts with a role, by host name."""
-    found = {}
+    answers = {}
     for node in cluster.with_role(role):
         try:
-            found[node.name] = ask(node, role, path)
+            answers[node.name] = ask(node, role, path)
         except (AssertionError, TransportError):
             continue
-    return found
+    return answers

@@ -44,13 +44,13 @@ class VerifyResult:
     """Why the host could not be checked."""
 
 
-def write_junit(path: Path, cluster: str, found: Sequence[VerifyResult]) -> None:
+def write_junit(path: Path, cluster: str, results: Sequence[VerifyResult]) -> None:
     """Write JUnit XML: a suite for each host, a case for each check. Raises MesosctlError if that fails."""
     import xml.etree.ElementTree as Xml  # rarely used
 
     root = Xml.Element("testsuites", name=f"verify {cluster}")
-    for finding in found:
-        broken = sum(each.status == FAILED for each in finding.outcomes)
+    for finding in results:
+        broken = sum(outcome.status == FAILED for outcome in finding.outcomes)
         errors = 1 if finding.failure else 0
         suite = Xml.SubElement(
             root,
@@ -59,22 +59,22 @@ def write_junit(path: Path, cluster: str, found: Sequence[VerifyResult]) -> None
             tests=str(len(finding.outcomes) + errors),
             failures=str(broken),
             errors=str(errors),
-            skipped=str(sum(each.status == NOT_APPLICABLE for each in finding.outcomes)),
-            time=f"{sum(each.seconds for each in finding.outcomes):.3f}",
+            skipped=str(sum(outcome.status == NOT_APPLICABLE for outcome in finding.outcomes)),
+            time=f"{sum(outcome.seconds for outcome in finding.outcomes):.3f}",
         )
         if finding.failure:
             case = Xml.SubElement(suite, "testcase", classname=f"{cluster}.{finding.host}", name="the host is reached")
             Xml.SubElement(case, "error", message=finding.failure.message)
-        for each in finding.outcomes:
+        for outcome in finding.outcomes:
             case = Xml.SubElement(
                 suite,
                 "testcase",
-                classname=f"{cluster}.{each.host}.{each.chapter}",
-                name=each.promise,
-                time=f"{each.seconds:.3f}",
+                classname=f"{cluster}.{outcome.host}.{outcome.chapter}",
+                name=outcome.promise,
+                time=f"{outcome.seconds:.3f}",
             )
-            if each.status != PASSED:
-                Xml.SubElement(case, "failure" if each.status == FAILED else "skipped", message=each.message)
+            if outcome.status != PASSED:
+                Xml.SubElement(case, "failure" if outcome.status == FAILED else "skipped", message=outcome.message)
     Xml.indent(root)
     try:
         Xml.ElementTree(root).write(path, encoding="utf-8", xml_declaration=True)

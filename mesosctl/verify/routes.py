@@ -15,8 +15,8 @@ PREFIXES = {Role.MASTER: "/master", Role.AGENT: "/slave(1)", Role.MARATHON: ""}
 
 def open_routes(host: Host, url: str, role: Role, table: list[dict[str, str]]) -> list[str]:
     """The routes of a server's table that are not public, and that answer a stranger with anything but 401."""
-    closed = [each for each in table if each["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
-    requests = [f"{each['method'].replace('*', 'GET')} {each['example']}" for each in closed]
+    closed = [route for route in table if route["route"].removeprefix(PREFIXES[role]) not in PUBLIC[role]]
+    requests = [f"{route['method'].replace('*', 'GET')} {route['example']}" for route in closed]
     statuses = anonymous_statuses(host, url, requests)
     assert len(statuses) == len(requests), f"{role} answered only {len(statuses)} of {len(requests)} requests"
     return [f"{request} ({status})" for request, status in zip(requests, statuses, strict=True) if status != 401]

@@ -147,7 +147,7 @@ def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
     """The same for a pod, which is always replaced as a whole."""
     try:
         old = parse_pod(shown)
-        network = next((each.name for each in old.networks if each.name), None)
+        network = next((joined.name for joined in old.networks if joined.name), None)
         new = parse_pod(given, network_name=network, old=old)
     except ModelError:
         return shown, given
@@ -158,7 +158,7 @@ def _pod_update(shown: Json, given: Json) -> tuple[Json, Json]:
 
 def _updated(old: App, definition: Json, *, whole: bool) -> App:
     """The app after an update; Marathon keeps its service ports."""
-    names = [each.name for each in old.networks if each.name]
+    names = [network.name for network in old.networks if network.name]
     new = update_app(old, definition, partial=not whole, network_name=names[0] if names else None)
     return keep_service_ports(old, new)
 
@@ -171,8 +171,8 @@ def _later(value: Any, name: str) -> Any:
 
 def _unknown(value: Any) -> Any:
     if isinstance(value, list):
-        found = [_unknown(each) for each in value]
-        return found if any(found) else None
+        items = [_unknown(item) for item in value]
+        return items if any(items) else None
     if not isinstance(value, dict):
         return None
     parts = {name: _later(value, name) if name in _KNOWN else part for name, part in value.items()}

@@ -128,7 +128,7 @@ class Overview:
         ]
 
     def hosts(self) -> set[str]:
-        return {*map(self._host, self._agents), *(each.name for each in self._hosts or ())}
+        return {*map(self._host, self._agents), *(host.name for host in self._hosts or ())}
 
     def tasks(self, instances: Mapping[str, tuple[str, Instance]] | None) -> list[TaskOverview]:
         """All tasks that have not ended, without their use. `instances`: see `marathon_instances`, None if unknown."""

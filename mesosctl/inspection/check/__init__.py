@@ -134,22 +134,22 @@ def findings(
     from mesosctl.tasks.settle import settled
 
     cluster = settled(cluster, {**unchecked, **facts})
-    found: list[CheckResult] = []
-    clock = median(each.clock for each in facts.values()) if facts else 0.0
+    results: list[CheckResult] = []
+    clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
     for host in cluster.hosts:
         if host.name in failures:
-            found += _unreached(host, failures[host.name])
+            results += _unreached(host, failures[host.name])
         elif host.name in facts:
-            found += _host(HostView(cluster, host, facts, clock))
-    found.append(_authentication(cluster))
-    found += _volume_trash(cluster)
-    found += defaults.findings(cluster)
-    found += zookeeper_tls.findings(cluster, {**unchecked, **facts})
-    found += security.findings(cluster, {**unchecked, **facts})
-    found += safety.findings(cluster, facts, found, unchecked)
+            results += _host(HostView(cluster, host, facts, clock))
+    results.append(_authentication(cluster))
+    results += _volume_trash(cluster)
+    results += defaults.findings(cluster)
+    results += zookeeper_tls.findings(cluster, {**unchecked, **facts})
+    results += security.findings(cluster, {**unchecked, **facts})
+    results += safety.findings(cluster, facts, results, unchecked)
     order = {check.id: place for place, check in enumerate(CHECKS)}
     hosts = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
-    return sorted(found, key=lambda finding: (hosts[finding.host], order[finding.check]))
+    return sorted(results, key=lambda finding: (hosts[finding.host], order[finding.check]))
 
 
 def _authentication(cluster: Cluster) -> CheckResult:
@@ -235,5 +235,5 @@ def _certificates(view: HostView) -> Iterator[CheckResult]:
     if not view.facts.certificates:
         yield view.ok("certificates", "none installed")
     elif not notices:
-        end = datetime.fromtimestamp(min(each.until for each in view.facts.certificates), UTC)
+        end = datetime.fromtimestamp(min(certificate.until for certificate in view.facts.certificates), UTC)
         yield view.ok("certificates", f"valid until {end:%Y-%m-%d}")

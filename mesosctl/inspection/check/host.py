@@ -135,9 +135,9 @@ def _docker(view: HostView) -> CheckResult:
         return view.ok("docker", "not needed")
     engine, managed = view.facts.docker_engine, docker_repository.source(view.cluster, view.facts) != "none"
     known = view.facts.docker or (engine.description if engine.path else "")
-    if found := docker.found_engine(view.cluster, view.facts) or known:
+    if installed := docker.found_engine(view.cluster, view.facts) or known:
         starts = managed and engine.path and not engine.running
-        return view.ok("docker", f"{found}; it is stopped, and bootstrap will start it" if starts else found)
+        return view.ok("docker", f"{installed}; it is stopped, and bootstrap will start it" if starts else installed)
     if managed:
         return view.ok("docker", "will be installed")
     if not wanted:
@@ -176,17 +176,17 @@ def _disk(view: HostView) -> CheckResult:
 
 
 def _cgroups(view: HostView) -> CheckResult:
-    found, agent = view.facts.cgroup, view.cluster.agent(view.host)
+    cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
     apache = view.host.has(Role.AGENT) and view.cluster.distribution != "bundled"
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)
-    if is_clusterd and found in ("v1", "hybrid"):
+    if is_clusterd and cgroup in ("v1", "hybrid"):
         return view.warning(
             "cgroups",
-            f"the control groups are {found}, and Clusterd requires cgroup v2 since its release 0.6.0",
+            f"the control groups are {cgroup}, and Clusterd requires cgroup v2 since its release 0.6.0",
             "boot with the kernel argument systemd.unified_cgroup_hierarchy=1, unless your release supports cgroup v1",
         )
-    if found == "v2" and apache and not is_clusterd and not without_cgroups:
+    if cgroup == "v2" and apache and not is_clusterd and not without_cgroups:
         return view.error(
             "cgroups",
             "there is only cgroup v2, and with these settings the agent of Apache Mesos needs cgroup v1 to start",
@@ -196,14 +196,14 @@ def _cgroups(view: HostView) -> CheckResult:
             "runs Docker apps on cgroup v2: distribution: clusterd",
         )
     enforces_mem = view.host.has(Role.AGENT) and not apache and view.cluster.tasks.enforce_mem
-    if found and enforces_mem and not view.facts.memory_cgroup:
+    if cgroup and enforces_mem and not view.facts.memory_cgroup:
         return view.warning(
             "cgroups",
             "the memory controller is missing or read-only, so `tasks.enforce_mem` has no effect on this host",
             "boot with the kernel argument cgroup_enable=memory; in a container, make /sys/fs/cgroup writable",
         )
-    if found or not view.host.has(Role.AGENT):
-        return view.ok("cgroups", found or "not needed")
+    if cgroup or not view.host.has(Role.AGENT):
+        return view.ok("cgroups", cgroup or "not needed")
     return view.error(
         "cgroups",
         "no control groups are mounted at /sys/fs/cgroup",

@@ -58,19 +58,19 @@ def _time_sync(view: HostView) -> Iterator[CheckResult]:
 
 
 def _names(view: HostView) -> Iterator[CheckResult]:
-    found = view.facts.names
-    unknown = [name for name, addresses in found.items() if not addresses]
+    resolved = view.facts.names
+    unknown = [name for name, addresses in resolved.items() if not addresses]
     wrong = [
         host
-        for host in (view.cluster.host(name) for name, addresses in found.items() if addresses)
-        if host is not view.host and is_address(host.address) and host.address != found[host.name][0]
+        for host in (view.cluster.host(name) for name, addresses in resolved.items() if addresses)
+        if host is not view.host and is_address(host.address) and host.address != resolved[host.name][0]
     ]
     written = view.cluster.hosts_file
     rewritten = written and view.facts.cloud_init_hosts
     if wrong:
-        told = [f"{host.name} is {found[host.name][0]} here, {host.address} in the inventory" for host in wrong]
+        told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
         by_hand = "remove the earlier line in /etc/hosts, or correct the DNS entry"
-        known = all(host.address in found[host.name] for host in wrong)
+        known = all(host.address in resolved[host.name] for host in wrong)
         fix = "mesosctl check --fix adds the cluster's names to /etc/hosts; " if written and not known else ""
         yield view.warning("names", _several(told), fix + by_hand)
     if unknown and not written:
@@ -86,7 +86,7 @@ def _names(view: HostView) -> Iterator[CheckResult]:
     elif unknown:
         yield view.ok("names", f"{len(unknown)} names do not resolve yet; bootstrap will add them to /etc/hosts")
     elif not wrong:
-        yield view.ok("names", f"all {len(found)} names resolve")
+        yield view.ok("names", f"all {len(resolved)} names resolve")
 
 
 def _is_installed(view: HostView, name: str) -> bool:

@@ -125,7 +125,7 @@ def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator
             "trust every agent host like a master (docs/security.md#apache-mesos-and-clusterd)",
         )
         return
-    states = {name: each.mesos.logins for name, each in facts.items()}
+    states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
     if not logins.agents_have_own(cluster):
         yield Gap(
             "agents share one credential, because the inventory decides who may register",

@@ -38,7 +38,9 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
         host.name: facts[host.name].zookeeper for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts
     }
     behind = [
-        name for name, its in servers.items() if (its.ours or its.serves) and tls.configured(its) < TlsPhase.REQUIRED
+        name
+        for name, server in servers.items()
+        if (server.ours or server.serves) and tls.configured(server) < TlsPhase.REQUIRED
     ]
     if behind:
         return f"ZooKeeper on {', '.join(behind)} does not require TLS from its peers yet", "run: mesosctl bootstrap"

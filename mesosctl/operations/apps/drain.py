@@ -110,7 +110,7 @@ class Drain:
 
     def _plan(self, current: Workloads, successor: str = "") -> Moves:
         agent, agents = self._master.agent(self._host), self._master.agents()
-        if successor and not any(each.hostname == successor for each in agents):
+        if successor and not any(listed.hostname == successor for listed in agents):
             agents.append(drain_plan.successor_of(agent, successor))
         own = self._marathon.framework_id() if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
@@ -137,7 +137,7 @@ class Drain:
 
         def deploying(current: Workloads) -> list[str]:
             scaled_up = self._original_counts(current)
-            return [id for id, each in current.items() if each.actions and each.on(agent) and id not in scaled_up]
+            return [id for id, app in current.items() if app.actions and app.on(agent) and id not in scaled_up]
 
         if ids := deploying(self._read()):
             tell(f"waiting for the deployment of {', '.join(ids)}")

@@ -76,17 +76,17 @@ def moves(
     `original` has the instance counts from before an interrupted drain, for those that it has scaled up. Unless the
     drain `waits_for_room`, tasks for which no other agent has room are killed.
     """
-    leaving = {each.id: each for each in (agent, *together_with)}
-    candidates = [each for each in agents if each.id not in leaving and each.connected and not each.deactivated]
-    free = {each.id: dict(each.free) for each in candidates}
+    leaving = {node.id: node for node in (agent, *together_with)}
+    candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
+    free = {node.id: dict(node.free) for node in candidates}
     planned = []
     for workload in workloads.values():
-        if not (here := [replica for each in leaving.values() for replica in workload.on(each)]):
+        if not (here := [replica for node in leaving.values() for replica in workload.on(node)]):
             continue
         instances = original.get(workload.id, workload.instances)
         outside = sum(not replica.ending for replica in workload.replicas) - len(here)
         needed = max(0, min(len(here), instances - outside))
-        placed = [each for replica in workload.replicas if not replica.ending for each in agents if replica.is_on(each)]
+        placed = [node for replica in workload.replicas if not replica.ending for node in agents if replica.is_on(node)]
         count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
         if workload.actions and workload.id not in original:
             waits = "its deployment has to finish first"

@@ -56,4 +56,4 @@ def await_tasks(
 
 def _running(app: AppState) -> int:
     """Tasks of a previous configuration count too: the backup may be from the middle of a deployment."""
-    return sum(each.state == "TASK_RUNNING" for each in app.instances)
+    return sum(instance.state == "TASK_RUNNING" for instance in app.instances)

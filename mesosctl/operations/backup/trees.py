@@ -101,16 +101,16 @@ def read(zookeeper: ZooKeeper, cluster: Cluster) -> Data:
 
 def apps(data: Data) -> dict[str, str]:
     """The apps and pods of Marathon, each with a text that changes with its definition."""
-    found = {}
+    by_id = {}
     for key, node in _values(data.marathon):
         kind, _, id = key.partition(":")
         if kind in ("app", "pod") and "@" not in id:
-            found[id] = node.data.decode(errors="replace")
+            by_id[id] = node.data.decode(errors="replace")
     for path, node in data.marathon.items():
         match path.split("/"):
             case ["", "state", "app" | "pod", _, name] if node.data:
-                found["/" + name.replace("_", "/")] = str(zlib.crc32(node.data))
-    return found
+                by_id["/" + name.replace("_", "/")] = str(zlib.crc32(node.data))
+    return by_id
 
 
 def jobs(data: Data) -> list[str]:
@@ -153,8 +153,8 @@ def interrupted(data: Data) -> list[str] | None:
     for tree in (data.mesos, data.marathon):
         content = tree.get(REGISTRY, Znode()).data
         if content.startswith(UNFINISHED):
-            found: list[str] = json.loads(content.removeprefix(UNFINISHED))
-            return found
+            listed: list[str] = json.loads(content.removeprefix(UNFINISHED))
+            return listed
     return None
 
 
@@ -283,16 +283,16 @@ def masters(backup: Data, present: Data) -> Nodes:
     drain or a maintenance that has ended since must not begin again."""
     if REGISTRY not in backup.mesos:
         return {}
-    found = {}
+    kept = {}
     for path, node in backup.mesos.items():
         has_ended = _is_down(path, node) and not _is_down(path, present.mesos.get(path))
         if not _key(path).startswith((AGENT, RESTRICTION)) and not has_ended:
-            found[path] = node
+            kept[path] = node
     for path, node in present.mesos.items():
         if _key(path).startswith((AGENT, RESTRICTION, GONE)):
-            found[path] = node
-            found.setdefault(path.rpartition("/")[0], Znode())
-    return found
+            kept[path] = node
+            kept.setdefault(path.rpartition("/")[0], Znode())
+    return kept
 
 
 def _is_down(path: str, node: Znode | None) -> bool:
@@ -306,21 +306,21 @@ def marathon(backup: Data, present: Data, on_agents: OnAgents = NOT_ASKED) -> No
     """Marathon's state without instances whose agents or volumes are missing, which it would wait for. Secrets
     that only the cluster has stay."""
     known = agents(present)
-    found = {}
+    kept = {}
     for path, node in backup.marathon.items():
         key = _key(path)
         is_stranded = key.startswith(INSTANCE) and not stays(_decoded(node), known, on_agents)
         if key not in (HANDOVER, JOBS_CURRENT) and not is_stranded:
-            found[path] = node
+            kept[path] = node
     restored = secrets(backup)
     for path, node in present.marathon.items():
         if _key(path).startswith(SECRET) and _key(path).removeprefix(SECRET) not in restored:
-            found[path] = node
+            kept[path] = node
             for parent in ("", REGISTRY, path.rpartition("/")[0]):
-                found.setdefault(parent, Znode())
+                kept.setdefault(parent, Znode())
     if framework_after(backup, present, on_agents) != framework_id(backup):
-        found |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
-    return found
+        kept |= {path: node for path, node in present.marathon.items() if _key(path) == FRAMEWORK}
+    return kept
 
 
 def _values(nodes: Nodes) -> Iterator[tuple[str, Znode]]:
@@ -338,8 +338,8 @@ def _key(path: str) -> str:
 def _decoded(node: Znode) -> Mapping[str, Any]:
     """A value of Marathon's store; long ones are compressed."""
     text = zlib.decompress(node.data[1:]) if node.data.startswith(b"z") else node.data
-    found: Mapping[str, Any] = json.loads(text)
-    return found
+    document: Mapping[str, Any] = json.loads(text)
+    return document
 
 
 def _volumes(instance: Mapping[str, Any]) -> set[str]:

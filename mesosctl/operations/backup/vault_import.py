@@ -33,7 +33,7 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
         return ours
     if _follows(theirs, ours) or may_replace:
         return theirs
-    here, there = (authorities(each.newest.authority.certificate)[0].made for each in (ours, theirs))
+    here, there = (authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
         f"neither is known to have replaced the other; nothing was changed [{OTHER_AUTHORITY}]",

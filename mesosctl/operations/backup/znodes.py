@@ -42,23 +42,22 @@ class ZooKeeper:
         """
         end = time.monotonic() + SETTLE_SECONDS
         before: dict[str, tuple[int, bytes]] = {}
-        while (found := self._read(root, without)) != before:
+        while (latest := self._read(root, without)) != before:
             if before and time.monotonic() > end:
                 raise MesosctlError(
                     f"{root} in ZooKeeper kept changing for {SETTLE_SECONDS} seconds, so no consistent copy could be "
                     "made",
                     fix="run this again once no deployment is in progress",
                 )
-            before = found
-        rights = self._each(self._client.get_acls_async, [root + path or "/" for path in found]) if acls else []
-        if any(acl.id.scheme == "digest" and acl.id.id.endswith(":x") for each in rights for acl in each[0]):
-            raise ForeignError(
-                f"{root} has nodes that belong to another login"
-            )  # which ZooKeeper hides from all others
-        listed = [tuple((acl.perms, acl.id.scheme, acl.id.id) for acl in each[0]) for each in rights]
+            before = latest
+        rights = self._each(self._client.get_acls_async, [root + path or "/" for path in latest]) if acls else []
+        if any(acl.id.scheme == "digest" and acl.id.id.endswith(":x") for answer in rights for acl in answer[0]):
+            # ZooKeeper shows the digest of a login only to that login.
+            raise ForeignError(f"{root} has nodes that belong to another login")
+        listed = [tuple((acl.perms, acl.id.scheme, acl.id.id) for acl in answer[0]) for answer in rights]
         return {
             path: Znode(data, listed[number] if listed else ())
-            for number, (path, (_, data)) in enumerate(found.items())
+            for number, (path, (_, data)) in enumerate(latest.items())
         }
 
     def write(self, root: str, nodes: Nodes, *, last: str | None = None) -> None:
@@ -131,7 +130,7 @@ class ZooKeeper:
 
     def _read(self, root: str, without: Sequence[str]) -> dict[str, tuple[int, bytes]]:
         """Data and the last change of each node that is not ephemeral, by path from the root, parents first."""
-        found: dict[str, tuple[int, bytes]] = {}
+        nodes: dict[str, tuple[int, bytes]] = {}
         level = [""]
         while level:
             answers = self._each(
@@ -140,31 +139,35 @@ class ZooKeeper:
             parents = []
             for path, answer in zip(level, answers, strict=True):
                 if answer and not answer[1].ephemeralOwner:
-                    found[path] = (answer[1].mzxid, answer[0])
+                    nodes[path] = (answer[1].mzxid, answer[0])
                     parents += [path] if answer[1].numChildren else []
             names = self._each(
                 self._client.get_children_async, [root + path or "/" for path in parents], may_fail=("NoNodeError",)
             )
-            below = [f"{path}/{name}" for path, each in zip(parents, names, strict=True) for name in sorted(each or ())]
+            below = [
+                f"{path}/{name}"
+                for path, children in zip(parents, names, strict=True)
+                for name in sorted(children or ())
+            ]
             level = [path for path in below if root + path not in without]
-        return found
+        return nodes
 
     def _each(self, ask: Callable[[str], Any], paths: Sequence[str], *, may_fail: Sequence[str] = ()) -> list[Any]:
         """The answers about each path; None for one that failed with an error of that name."""
-        found = []
+        answers = []
         for start in range(0, len(paths), AT_ONCE):
             for result in [ask(path) for path in paths[start : start + AT_ONCE]]:
                 try:
-                    found.append(result.get())
+                    answers.append(result.get())
                 except KazooException as error:
                     if type(error).__name__ in may_fail:
-                        found.append(None)
+                        answers.append(None)
                     elif isinstance(error, NoAuthError):
-                        what = f"ZooKeeper does not allow access to {paths[len(found)]}"
+                        what = f"ZooKeeper does not allow access to {paths[len(answers)]}"
                         raise ForeignError(what, fix=LOGIN) from None
                     else:
                         raise
-        return found
+        return answers
 
 
 @contextmanager
@@ -182,7 +185,7 @@ def _above(path: str) -> list[str]:
 
 def _levels(paths: Sequence[str]) -> list[list[str]]:
     """Paths by depth, so that parents come before their children."""
-    found: dict[int, list[str]] = {}
+    by_depth: dict[int, list[str]] = {}
     for path in paths:
-        found.setdefault(path.count("/"), []).append(path)
-    return [found[depth] for depth in sorted(found)]
+        by_depth.setdefault(path.count("/"), []).append(path)
+    return [by_depth[depth] for depth in sorted(by_depth)]

@@ -72,7 +72,7 @@ class Batch:
         """Returns the names of the hosts that were rebooted. Raises MesosctlError."""
         current = {turn.host.name: turn.needs for turn in self.turns}
         ready_before = self._ready_instances()
-        is_drained = any(each.restarts_containers for each in current.values())
+        is_drained = any(need.restarts_containers for need in current.values())
         if is_drained:
             self._drain(self.turns)
         if outdated := [host for host in self.hosts if current[host.name].updates]:
@@ -103,7 +103,7 @@ class Batch:
 
     def _drain(self, turns: Sequence[Turn]) -> None:
         """One agent at a time, because two drains cannot scale the same app. Tasks that cannot move go last."""
-        plans = sorted(((each.host, each.moves) for each in turns if each.moves), key=lambda pair: bool(pair[1].killed))
+        plans = sorted(((turn.host, turn.moves) for turn in turns if turn.moves), key=lambda pair: bool(pair[1].killed))
         if not plans:
             return
         with self.context.apis() as apis:
@@ -154,7 +154,7 @@ class Batch:
 
     def _ready_instances(self) -> dict[str, int]:
         """By app and pod, how many of the instances that it asks for are ready."""
-        return {id: min(each.instances, each.ready) for id, each in self._workloads().items()}
+        return {id: min(app.instances, app.ready) for id, app in self._workloads().items()}
 
     def _workloads(self) -> dict[str, workloads.Workload]:
         if not (any(turn.moves for turn in self.turns) and self.context.cluster.with_role(Role.MARATHON)):

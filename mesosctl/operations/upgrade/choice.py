@@ -21,26 +21,26 @@ def chosen(cluster: Cluster, words: Sequence[str]) -> dict[str, str]:
 
     Raises UsageError, which says what to edit, if something else names another version.
     """
-    found: dict[str, str] = {}
+    versions: dict[str, str] = {}
     for word in words:
         part, _, version = word.rpartition("=")
         if part not in ("", MESOS, ZOOKEEPER) or not re.fullmatch(r"[\w.:+~-]+", version):
             raise UsageError(
                 f"--to {word} is not a version", fix="specify a version of Mesos, such as 1.11.0, or zookeeper=VERSION"
             )
-        found[part or MESOS] = version
-    if MESOS in found and not _chooses_mesos(cluster, found[MESOS]):
-        del found[MESOS]
+        versions[part or MESOS] = version
+    if MESOS in versions and not _chooses_mesos(cluster, versions[MESOS]):
+        del versions[MESOS]
     tarball = cluster.zookeeper.tarball
-    if ZOOKEEPER in found and tarball:
+    if ZOOKEEPER in versions and tarball:
         name = tarball.location.rpartition("/")[2]
-        if not names(name, found[ZOOKEEPER]):
+        if not names(name, versions[ZOOKEEPER]):
             raise UsageError(
-                f"the inventory specifies {name}, not ZooKeeper {found[ZOOKEEPER]}",
+                f"the inventory specifies {name}, not ZooKeeper {versions[ZOOKEEPER]}",
                 fix="set zookeeper.tarball to the location and SHA-256 of the version that you want",
             )
-        del found[ZOOKEEPER]
-    return found
+        del versions[ZOOKEEPER]
+    return versions
 
 
 def _chooses_mesos(cluster: Cluster, version: str) -> bool:
@@ -83,19 +83,23 @@ def names(text: str, version: str) -> bool:
 def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
     """Raise RefusedError if a version cannot be had, or not without changing other packages."""
     for part, version in asked.items():
-        its = {name: [each for each in host.versions if _part(each) == part] for name, host in packages.items()}
-        if (part, version) == (ZOOKEEPER, PINNED_VERSION) and not any(its.values()):
+        by_host = {
+            name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
+        }
+        if (part, version) == (ZOOKEEPER, PINNED_VERSION) and not any(by_host.values()):
             continue  # systems without a package get that release anyway
-        lacking = [name for name, found in its.items() if found and not any(each.wanted for each in found)]
-        if lacking or not any(its.values()):
-            offered = [each for found in its.values() for one in found for each in one.offered]
+        lacking = [
+            name for name, versions in by_host.items() if versions and not any(package.wanted for package in versions)
+        ]
+        if lacking or not any(by_host.values()):
+            offered = [offer for versions in by_host.values() for package in versions for offer in package.offered]
             raise RefusedError(
                 f"the package sources{' of ' if lacking else ''}{host_list(lacking, 60)} have no {part} {version}",
                 fix=f"they have {', '.join(dict.fromkeys(offered)) or 'none'}",
             )
     for name, host in packages.items():
         if host.besides:
-            what = ", ".join(f"{each.name} {each.wanted}" for each in host.changes)
+            what = ", ".join(f"{package.name} {package.wanted}" for package in host.changes)
             raise RefusedError(
                 f"{name}: {what} would change other packages, too: {', '.join(host.besides)}",
                 fix="upgrade those yourself, or keep the current version: apt-mark hold PACKAGE, or a version in "
@@ -105,18 +109,18 @@ def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
 
 def notes(packages: Versions) -> dict[str, list[str]]:
     """What operators should know before they agree, with the hosts that it concerns."""
-    found: dict[str, list[str]] = {}
+    grouped: dict[str, list[str]] = {}
     for name, host in packages.items():
         told = [
-            f"a rollback cannot reinstall {each.name} {each.installed}: the package sources no longer have it"
-            for each in host.changes
-            if not each.can_return
+            f"a rollback cannot reinstall {package.name} {package.installed}: the package sources no longer have it"
+            for package in host.changes
+            if not package.can_return
         ]
         if host.unread:
             told.append(f"newer packages may be missed, because a package source cannot be read: {host.unread}")
         for note in told:
-            found.setdefault(note, []).append(name)
-    return found
+            grouped.setdefault(note, []).append(name)
+    return grouped
 
 
 def _part(package: PackageVersion) -> str:

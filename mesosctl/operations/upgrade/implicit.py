@@ -42,7 +42,7 @@ class ImplicitUpgrade:
 def is_possible(context: Context) -> bool:
     """Whether a host may get another release, judging by the survey alone. Only a dry run can tell for certain."""
     facts = {host.name: context.facts[host.name] for host in context.limit.hosts if host.name in context.facts}
-    installed = {sha256 for each in facts.values() for path, sha256 in each.releases if path in RELEASES}
+    installed = {sha256 for host_facts in facts.values() for path, sha256 in host_facts.releases if path in RELEASES}
     if not installed or context.source:  # only a run reads the runtime from an offline bundle
         return bool(installed)
     from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
@@ -53,7 +53,7 @@ def is_possible(context: Context) -> bool:
         return False  # the run reports this, after the safety checks, which may explain it
     declared = {bundle.sha256 for bundle in cluster.bundles.values()}
     declared |= {cluster.distribution.sha256} if isinstance(cluster.distribution, MesosTarball) else set()
-    declared |= {tarball.sha256 for each in facts.values() if (tarball := zookeeper_release(cluster, each))}
+    declared |= {tarball.sha256 for host_facts in facts.values() if (tarball := zookeeper_release(cluster, host_facts))}
     return not installed <= declared
 
 

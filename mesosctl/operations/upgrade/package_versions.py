@@ -61,7 +61,7 @@ class HostPackages:
 
     @property
     def changes(self) -> list[PackageVersion]:
-        return [each for each in self.versions if each.changes]
+        return [package for package in self.versions if package.changes]
 
 
 Versions = Mapping[str, HostPackages]
@@ -73,22 +73,24 @@ def named(word: str, manager: str) -> tuple[str, str]:
     if manager == "apt":
         name, _, version = word.partition("=")
         return name, version
-    found = re.fullmatch(r"(.+?)-(\d[^-]*(?:-\d[^-]*)?)", word)
-    return (found[1], found[2]) if found else (word, "")
+    match = re.fullmatch(r"(.+?)-(\d[^-]*(?:-\d[^-]*)?)", word)
+    return (match[1], match[2]) if match else (word, "")
 
 
 def services_of(
     cluster: Cluster, host: Host, facts: Facts, *, software: tasks.Stage = SOFTWARE
 ) -> dict[str, tuple[str, ...]]:
     """The packages that services of a host run from, each as the inventory names it, with these services."""
-    found = tasks.resources_of(software, cluster, host, facts)
-    return {name: item.notify for item in found if isinstance(item, Packages) and item.notify for name in item.names}
+    resources = tasks.resources_of(software, cluster, host, facts)
+    return {
+        name: item.notify for item in resources if isinstance(item, Packages) and item.notify for name in item.names
+    }
 
 
 def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
     """What to ask for, for each host that reaches package sources: what the operator has `chosen` for `mesos` or
     `zookeeper`, or what the inventory names, or the newest."""
-    found: dict[str, dict[str, str]] = {}
+    by_host: dict[str, dict[str, str]] = {}
     for host in run.alive:
         facts = run.facts[host.name]
         if facts.offline or not facts.package_manager:
@@ -96,8 +98,8 @@ def wanted(run: Run, chosen: Mapping[str, str]) -> dict[str, dict[str, str]]:
         for word, services in services_of(run.cluster, host, facts).items():
             name, version = named(word, facts.package_manager)
             part = Role.ZOOKEEPER if services == ("zookeeper",) else "mesos"
-            found.setdefault(host.name, {})[name] = chosen.get(part) or version
-    return found
+            by_host.setdefault(host.name, {})[name] = chosen.get(part) or version
+    return by_host
 
 
 def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
@@ -117,31 +119,33 @@ def look(run: Run, wanted: Mapping[str, Mapping[str, str]]) -> Versions:
 
 def read(answer: PrintedValues) -> HostPackages:
     """Read the answer of `package_versions.sh`."""
-    found = []
+    versions = []
     for name, text in answer.pairs("version"):
         installed, wanted, *offered = text.split()
         wanted = "" if wanted == "-" else wanted
-        found.append(PackageVersion(name=name, installed=installed, wanted=wanted, offered=tuple(offered)))
+        versions.append(PackageVersion(name=name, installed=installed, wanted=wanted, offered=tuple(offered)))
     besides = tuple(answer.first("besides").split())
-    return HostPackages(versions=tuple(found), besides=besides, unread=answer.first("unread"))
+    return HostPackages(versions=tuple(versions), besides=besides, unread=answer.first("unread"))
 
 
 def turn(stage: str, cluster: Cluster, host: Host, facts: Facts, versions: Versions) -> list[Resource]:
     """The packages that change on a host in a stage: that of the first service that runs from them."""
-    services = {named(word, facts.package_manager)[0]: its for word, its in services_of(cluster, host, facts).items()}
-    found = [each for each in versions.get(host.name, HostPackages()).changes if each.name in services]
-    first = {
-        each.name: next(component.stage for component in COMPONENTS if component.service in services[each.name])
-        for each in found
+    services = {
+        named(word, facts.package_manager)[0]: notified for word, notified in services_of(cluster, host, facts).items()
     }
-    due = [each for each in found if first[each.name] == stage]
+    changing = [package for package in versions.get(host.name, HostPackages()).changes if package.name in services]
+    first = {
+        package.name: next(component.stage for component in COMPONENTS if component.service in services[package.name])
+        for package in changing
+    }
+    due = [package for package in changing if first[package.name] == stage]
     if not due:
         return []
     return [
         PackageVersions(
-            versions=tuple((each.name, each.wanted) for each in due),
+            versions=tuple((package.name, package.wanted) for package in due),
             manager=facts.package_manager,
             proxy=environment(cluster),
-            notify=tuple(dict.fromkeys(service for each in due for service in services[each.name])),
+            notify=tuple(dict.fromkeys(service for package in due for service in services[package.name])),
         )
     ]

@@ -78,7 +78,7 @@ def keep_step(versions: Versions) -> Step:
     def keep(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         resources = [item for stage in stages for item in tasks.resources_of(stage, cluster, host, facts)]
         resources += _files_of_prometheus(cluster, host, facts)
-        packages = {each.name: each.installed for each in versions.get(host.name, HostPackages()).changes}
+        packages = {package.name: package.installed for package in versions.get(host.name, HostPackages()).changes}
         return [former_version.keep(resources, facts, packages)] if host.roles else []
 
     return Step(KEEP, keep)
@@ -95,8 +95,8 @@ def upgrade_steps(versions: Versions) -> list[Step]:
     """Keep the present version's files, then install, configure and restart. `versions`: of OS packages."""
 
     def software(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        found = tasks.resources_of(SOFTWARE, cluster, host, facts)
-        return [item for item in found if not (isinstance(item, Packages) and item.notify)]
+        declared = tasks.resources_of(SOFTWARE, cluster, host, facts)
+        return [item for item in declared if not (isinstance(item, Packages) and item.notify)]
 
     def service(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [*turn(stage.name, cluster, host, facts, versions), *_patiently(stage, cluster, host, facts)]
@@ -146,14 +146,16 @@ def lock_out_step() -> Step:
 
 
 def _patiently(stage: Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    found = tasks.resources_of(stage, cluster, host, facts)
-    return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in found]
+    declared = tasks.resources_of(stage, cluster, host, facts)
+    return [replace(item, ready_timeout=PATIENCE) if isinstance(item, Service) else item for item in declared]
 
 
 def _services(stage: Stage, running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """The services of a stage; those that are meant to run have to be ready."""
-    found = _patiently(stage, cluster, host, facts)
-    return [replace(item, start=item.name in running.get(host.name, ())) for item in found if isinstance(item, Service)]
+    declared = _patiently(stage, cluster, host, facts)
+    return [
+        replace(item, start=item.name in running.get(host.name, ())) for item in declared if isinstance(item, Service)
+    ]
 
 
 def _prometheus(running: Running, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -164,12 +166,12 @@ def _prometheus(running: Running, cluster: Cluster, host: Host, facts: Facts) ->
 def meant_to_run(hosts: Sequence[HostStatus]) -> dict[str, frozenset[str]]:
     """The services that no operator has stopped, by host."""
     return {
-        host.host: frozenset(each.name for each in host.services if each.state not in ("inactive", "missing"))
+        host.host: frozenset(service.name for service in host.services if service.state not in ("inactive", "missing"))
         for host in hosts
     }
 
 
-def canaries(hosts: Sequence[Host], found: Mapping[str, HostStatus]) -> list[Host]:
+def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[Host]:
     """The hosts that are upgraded before all others: as few as have all roles, and no leaders if others can do it.
 
     One that an interrupted upgrade has begun with comes first.
@@ -178,11 +180,11 @@ def canaries(hosts: Sequence[Host], found: Mapping[str, HostStatus]) -> list[Hos
     missing = {role for host in hosts for role in host.roles}
 
     def rank(host: Host) -> tuple[int, bool, int]:
-        status = found[host.name]
+        status = statuses[host.name]
         leads = sum(standing.columns[0] == "leader" for standing in status.standings.values())
         return len(host.roles & missing), bool(status.former_version), -leads
 
-    while missing and (left := [host for host in hosts if host.name in found and host.roles & missing]):
+    while missing and (left := [host for host in hosts if host.name in statuses and host.roles & missing]):
         chosen.append(max(left, key=rank))
         missing -= chosen[-1].roles
     return chosen
@@ -193,7 +195,7 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
 
     def working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
-        standings = {each.service: status.standings.get(each.role) for each in components.COMPONENTS}
+        standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
         return [name for name in active if (standing := standings[name]) and standing.columns[0]]
 
     still = working(after)
@@ -203,12 +205,14 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
 def beyond_versions(cluster: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     """The changes of the inventory that a rollback could not undo."""
     reasons = [f"{change.host} {'joins' if change.joins else 'leaves'}" for change in members.changes(cluster, facts)]
-    for name, its in facts.items():
+    for name, host_facts in facts.items():
         host = cluster.host(name)
-        move = place.move(cluster, host, its)
+        move = place.move(cluster, host, host_facts)
         reasons += [f"{name}: {move.name}"] if move else []
         new = [
-            each.service for each in components.of(host) if each.stage in _STAGES and each.service not in its.enabled
+            component.service
+            for component in components.of(host)
+            if component.stage in _STAGES and component.service not in host_facts.enabled
         ]
         reasons += [f"{name}: {', '.join(new)} not installed yet"] if new else []
     return reasons
@@ -299,22 +303,22 @@ def mark_complete(run: Run, *, implicit: bool) -> None:
     ask(run, "complete", lambda host: f'[ ! -f "$S/former/paths" ] || [ -f "$S/former/complete" ] || {mark}\n')
 
 
-def refuse_unfinalized(found: Former, due: Collection[str]) -> None:
+def refuse_unfinalized(former: Former, due: Collection[str]) -> None:
     """Raise RefusedError if an earlier `upgrade` is neither finalized nor rolled back."""
-    if found.blocks(due) and set(found.releases) - set(found.implicit):
+    if former.blocks(due) and set(former.releases) - set(former.implicit):
         raise RefusedError(
             "the last upgrade is not finalized, so this one could not be undone; nothing was changed",
             fix="keep the last one: mesosctl upgrade --finalize"
-            + ("" if found.obstacles else "; or undo it: mesosctl rollback")
+            + ("" if former.obstacles else "; or undo it: mesosctl rollback")
             + ". Then run this again",
         )
 
 
-def refuse_rollback(found: Former) -> None:
+def refuse_rollback(former: Former) -> None:
     """Raise RefusedError if a host that was upgraded cannot be rolled back."""
-    if found.obstacles:
+    if former.obstacles:
         raise RefusedError(
             "the previous version cannot be restored, because the cluster was changed after the upgrade; nothing was "
-            "changed:\n" + "\n".join(f"  - {reason}" for reason in found.obstacles),
+            "changed:\n" + "\n".join(f"  - {reason}" for reason in former.obstacles),
             fix="undo those changes with `mesosctl bootstrap`, or keep the new version: mesosctl upgrade --finalize",
         )

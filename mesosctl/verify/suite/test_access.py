@@ -31,7 +31,7 @@ def key_files(host: Host, user: str) -> list[str]:
     number, home = host.check_output("getent passwd %s | cut -d: -f3,6", user).split(":")
     tokens = {"%%": "%", "%h": home, "%u": user, "%U": number}
     paths = [
-        re.sub("%[%huU]", lambda found: tokens[found[0]], path)
+        re.sub("%[%huU]", lambda match: tokens[match[0]], path)
         for path in asked.stdout.split() or [".ssh/authorized_keys"]
     ]
     return [path if path.startswith("/") else f"{home}/{path}" for path in paths if path != "none"]
@@ -41,8 +41,8 @@ def authorized(host: Host, user: str) -> str:
     """The keys that a user can log in with. Fails if anyone but the user and root can change them."""
     paths = " ".join(map(shlex.quote, key_files(host, user)))
     assert paths, f"sshd reads no keys of {user}: AuthorizedKeysFile is none"
-    found = host.run(f'for path in {paths}; do [ ! -f "$path" ] || stat -c \'%U %a %n\' "${{path%/*}}" "$path"; done')
-    for line in found.stdout.splitlines():
+    listing = host.run(f'for path in {paths}; do [ ! -f "$path" ] || stat -c \'%U %a %n\' "${{path%/*}}" "$path"; done')
+    for line in listing.stdout.splitlines():
         owner, mode, path = line.split(" ", 2)
         assert owner in (user, "root"), f"{path} belongs to {owner}"
         assert int(mode, 8) & 0o022 == 0, f"{path} has the mode {mode}"
@@ -78,11 +78,11 @@ def test_agents_hold_no_private_key(host: Host, node: Node, cluster: Cluster) ->
     """The agent, which runs users' programs, has no SSH key for other hosts"""
     if node.has(Role.MASTER):
         pytest.skip("the host is a master, too")
-    found = host.run(
+    search = host.run(
         "for key in ~root/.ssh/*; do grep -q 'PRIVATE KEY' \"$key\" 2>/dev/null || continue; "
         "ssh-keygen -y -P '' -f \"$key\" </dev/null; done"
     )
-    held = {key_of(line) for line in found.stdout.splitlines()}
+    held = {key_of(line) for line in search.stdout.splitlines()}
     assert key_of(cluster.keys.node_public) not in held, "root has the nodes' private key"
 
 
@@ -92,8 +92,10 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
     lines = host.check_output("cat /etc/security/limits.conf /etc/security/limits.d/*.conf 2>/dev/null || true")
     wanted = {(who, kind, "nofile"): str(cluster.limits.nofile) for who in ("*", "root") for kind in ("soft", "hard")}
     # The last line for somebody counts: limits.conf(5).
-    found = {tuple(words[:3]): words[3] for line in lines.splitlines() if len(words := line.split()) == 4}
-    wrong = [f"{' '.join(what)} {found.get(what, 'is not set')}" for what in wanted if found.get(what) != wanted[what]]
+    limits = {tuple(words[:3]): words[3] for line in lines.splitlines() if len(words := line.split()) == 4}
+    wrong = [
+        f"{' '.join(what)} {limits.get(what, 'is not set')}" for what in wanted if limits.get(what) != wanted[what]
+    ]
     assert not wrong, ", ".join(wrong)
 
 
@@ -101,5 +103,5 @@ def test_open_files_of_a_login(host: Host, cluster: Cluster) -> None:
 def test_names(host: Host, cluster: Cluster) -> None:
     """The names of all hosts of the cluster resolve"""
     for node in cluster.hosts:
-        found = set(host.run("getent ahosts %s | cut -d' ' -f1", node.name).stdout.split())
-        assert node.address in found, f"{node.name} is {' '.join(sorted(found)) or 'unknown'}, not {node.address}"
+        resolved = set(host.run("getent ahosts %s | cut -d' ' -f1", node.name).stdout.split())
+        assert node.address in resolved, f"{node.name} is {' '.join(sorted(resolved)) or 'unknown'}, not {node.address}"

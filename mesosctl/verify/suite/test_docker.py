@@ -56,18 +56,18 @@ def test_docker_repository(host: Host, cluster: Cluster) -> None:
         pytest.skip("the engine is the distribution's own")
     else:
         told = host.check_output("apt-get indextargets --format '$(SITE) $(TRUSTED)' 'Created-By: Packages'")
-        found = [line for line in told.splitlines() if line.startswith(address) and line.endswith(" yes")]
-        assert found, f"apt has no list of packages from {address} with a good signature"
+        sources = [line for line in told.splitlines() if line.startswith(address) and line.endswith(" yes")]
+        assert sources, f"apt has no list of packages from {address} with a good signature"
 
 
 def enabled_and_checked(host: Host, address: str) -> None:
     """Fails if dnf does not use an address, or does not verify signatures (dnf.conf(5))."""
     settings = configparser.ConfigParser(strict=False, interpolation=None)
     settings.read_string(host.check_output("cat /etc/yum.repos.d/*.repo"))
-    found = [section for section in settings.values() if section.get("baseurl", "").startswith(address)]
-    assert found, f"no repository of dnf is {address}"
+    repositories = [section for section in settings.values() if section.get("baseurl", "").startswith(address)]
+    assert repositories, f"no repository of dnf is {address}"
     true = ("1", "yes", "true", "on")
-    enabled = [section for section in found if section.get("enabled", "1").lower() in true]
-    assert enabled, f"{', '.join(section.name for section in found)} is not enabled"
+    enabled = [section for section in repositories if section.get("enabled", "1").lower() in true]
+    assert enabled, f"{', '.join(section.name for section in repositories)} is not enabled"
     unchecked = [section.name for section in enabled if section.get("gpgcheck", "0").lower() not in true]
     assert not unchecked, f"the signatures of {', '.join(unchecked)} are not checked"

@@ -21,16 +21,16 @@ def several(cluster: Cluster) -> bool:
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_zookeeper(host: Host, cluster: Cluster) -> None:
     """The master is elected in the cluster's ZooKeeper"""
-    found = address(host, environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("zk", ""))
-    assert zookeeper(found) == (servers(cluster), cluster.mesos.zk_path), "MESOS_zk leads elsewhere"
+    configured = address(host, environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("zk", ""))
+    assert zookeeper(configured) == (servers(cluster), cluster.mesos.zk_path), "MESOS_zk leads elsewhere"
 
 
 @check(Role.MASTER, when=has_zookeeper)
 def test_master_quorum(host: Host, cluster: Cluster) -> None:
     """The quorum is a majority of the masters"""
-    found = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("quorum", "")
-    assert found.isdigit(), f"MESOS_quorum is {found or 'not set'}"
-    assert int(found) > len(cluster.with_role(Role.MASTER)) / 2, f"{found} is not a majority"
+    configured = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX).get("quorum", "")
+    assert configured.isdigit(), f"MESOS_quorum is {configured or 'not set'}"
+    assert int(configured) > len(cluster.with_role(Role.MASTER)) / 2, f"{configured} is not a majority"
 
 
 @check(Role.MASTER, once=True)

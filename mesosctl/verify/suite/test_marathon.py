@@ -58,5 +58,5 @@ def test_marathon_framework(cluster: Cluster, ask: Ask) -> None:
     answers = answering(ask, cluster, Role.MASTER, "/frameworks").values()
     leading = [answer.json["frameworks"] for answer in answers if answer.status == 200]
     assert leading, "no master leads"
-    active = [each["name"] for each in leading[0] if each["active"] and each["name"] == "marathon"]
+    active = [framework["name"] for framework in leading[0] if framework["active"] and framework["name"] == "marathon"]
     assert len(active) == 1, f"it has {len(active)} of them"

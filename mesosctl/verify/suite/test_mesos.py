@@ -59,21 +59,21 @@ def has_zookeeper(cluster: Cluster) -> bool:
 @check(Role.MASTER)
 def test_master_environment(host: Host, cluster: Cluster) -> None:
     """mesos-master-env.sh has the declared directories and port"""
-    found = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX)
+    present = environment(host, f"{configuration(cluster)}/mesos-master-env.sh", PREFIX)
     wanted = {
         "work_dir": cluster.mesos.master.work_dir,
         "log_dir": cluster.mesos.log_dir,
         "port": str(cluster.mesos.master.port),
         **cluster.mesos.master.flags,
     }
-    wrong = {name: found.get(name, "") for name, value in wanted.items() if found.get(name, "") != value}
+    wrong = {name: present.get(name, "") for name, value in wanted.items() if present.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
 
 
 @check(Role.AGENT)
 def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
     """mesos-agent-env.sh has the declared directories, port and containerizers"""
-    found = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
+    present = environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX)
     agent = cluster.agent(node)
     wanted = {
         "work_dir": agent.work_dir,
@@ -83,7 +83,7 @@ def test_agent_environment(host: Host, node: Node, cluster: Cluster) -> None:
         **agent.flags,
     }
     wanted.pop("executor_environment_variables", None)  # Apache Mesos needs more of them for TLS
-    wrong = {name: found.get(name, "") for name, value in wanted.items() if found.get(name, "") != value}
+    wrong = {name: present.get(name, "") for name, value in wanted.items() if present.get(name, "") != value}
     assert not wrong, f"it has {wrong}"
 
 
@@ -101,15 +101,15 @@ def test_lists_of_nodes(host: Host, cluster: Cluster) -> None:
     masters = {node.address for node in cluster.with_role(Role.MASTER)}
     agents = {node.address for node in cluster.with_role(Role.AGENT)}
     for name, wanted in (("masters", masters), ("slaves", agents), ("agents", agents)):
-        found = nodes(host, cluster, name)
-        assert found == wanted, f"{name} lists {', '.join(sorted(found)) or 'nobody'}"
+        listed = nodes(host, cluster, name)
+        assert listed == wanted, f"{name} lists {', '.join(sorted(listed)) or 'nobody'}"
 
 
 @check(Role.MASTER)
 def test_start_scripts(host: Host, cluster: Cluster) -> None:
     """The guide's start and stop scripts exist"""
     what = ("cluster", "masters", "agents", "slaves")
-    names = [f"mesos-{verb}-{each}.sh" for verb in ("start", "stop") for each in what]
+    names = [f"mesos-{verb}-{target}.sh" for verb in ("start", "stop") for target in what]
     missing = [name for name in names if host.run("test -x %s", f"{cluster.mesos.prefix}/sbin/{name}").rc]
     assert not missing, f"missing in {cluster.mesos.prefix}/sbin: {', '.join(missing)}"
 
@@ -182,12 +182,14 @@ def test_work_dir_survives_a_boot(host: Host, node: Node, cluster: Cluster) -> N
 @check(Role.AGENT)
 def test_agent_master(host: Host, cluster: Cluster) -> None:
     """The agent uses the masters' address in ZooKeeper"""
-    found = address(host, environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX).get("master", ""))
+    configured = address(
+        host, environment(host, f"{configuration(cluster)}/mesos-agent-env.sh", PREFIX).get("master", "")
+    )
     if has_zookeeper(cluster):
-        assert zookeeper(found) == (servers(cluster), cluster.mesos.zk_path), "it looks for the masters elsewhere"
+        assert zookeeper(configured) == (servers(cluster), cluster.mesos.zk_path), "it looks for the masters elsewhere"
     else:
         (master,) = cluster.with_role(Role.MASTER)
-        assert found == at_port(master, cluster.mesos.master.port), f"it looks at {found}"
+        assert configured == at_port(master, cluster.mesos.master.port), f"it looks at {configured}"
 
 
 @check(Role.AGENT)

@@ -64,18 +64,18 @@ def direct(cluster: Cluster) -> set[str]:
     return set(cluster.proxy.no_proxy.hosts) | (nodes if cluster.proxy.no_proxy.nodes else set())
 
 
-def compare(found: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
+def compare(present: dict[str, str], cluster: Cluster, schemes: tuple[str, ...] = ("http", "https", "ftp")) -> None:
     """Fails if a scheme's proxy differs from the declared one. Does not show passwords."""
     for scheme, wanted in expected(cluster).items():
         if scheme in schemes:
-            has = found.get(scheme, "").rstrip("/")
+            has = present.get(scheme, "").rstrip("/")
             shown = LOGIN.sub("//", has) or "no proxy"
             assert shown == LOGIN.sub("//", wanted), f"{scheme} goes to {shown}"
             assert has == wanted, f"{scheme} goes to the proxy with a different login, or none"
 
 
-def no_proxy(found: str, cluster: Cluster) -> None:
-    missing = direct(cluster) - set(re.split(r"[,\s]+", found))
+def no_proxy(present: str, cluster: Cluster) -> None:
+    missing = direct(cluster) - set(re.split(r"[,\s]+", present))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
 
 
@@ -87,8 +87,8 @@ def credentials(cluster: Cluster) -> tuple[str, str]:
 
 def homes(host: Host, cluster: Cluster) -> list[str]:
     """Home directories of the users with their own settings, as far as the host knows them."""
-    found = (host.run("getent passwd %s | cut -d: -f6", user).stdout.strip() for user in cluster.proxy.users)
-    return [home for home in found if home]
+    directories = (host.run("getent passwd %s | cut -d: -f6", user).stdout.strip() for user in cluster.proxy.users)
+    return [home for home in directories if home]
 
 
 def variables(text: str) -> dict[str, str]:
@@ -100,26 +100,26 @@ def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
     answer = PrintedValues("-")
     for line in host.check_output(f"n=-\n{TELL}{proxy_overrides.program(cluster, node)}").splitlines():
         answer.line(line)
-    overrides = [each for each in proxy_overrides.read(cluster.proxy, answer) if each.tool == name]
+    overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
     if overrides:
-        raise AssertionError("; ".join(f"{each.message} ({each.fix})" for each in overrides))
+        raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
 
 
 @check(when=tool("profile"))
 def test_login_shell(host: Host, node: Node, cluster: Cluster) -> None:
     """Login shells have the proxy variables, in lower and upper case"""
     not_overridden(host, node, cluster, "profile")
-    found = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    compare({scheme: found.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
-    compare({scheme: found.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
+    present = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    compare({scheme: present.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
+    compare({scheme: present.get(f"{scheme.upper()}_PROXY", "") for scheme in expected(cluster)}, cluster)
 
 
 @check(when=tool("profile"))
 def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
     """Login shells connect to the cluster's hosts directly"""
-    found = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
-    no_proxy(found.get("no_proxy", ""), cluster)
-    no_proxy(found.get("NO_PROXY", ""), cluster)
+    present = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
+    no_proxy(present.get("no_proxy", ""), cluster)
+    no_proxy(present.get("NO_PROXY", ""), cluster)
 
 
 # wget and wget2 say whom they try to reach, each in its own words. Cut off from any network they reach nobody.
@@ -150,14 +150,14 @@ def test_wget_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     not_overridden(host, node, cluster, "wget")
     for path in ("/etc/wgetrc", *(f"{home}/.wgetrc" for home in homes(host, cluster))):
         text = host.check_output("cat %s", path)
-        found = {
+        present = {
             name.strip().replace("-", "_"): value.strip()
             for name, sign, value in (line.partition("=") for line in text.splitlines())
             if sign and not name.lstrip().startswith("#")
         }
-        compare({scheme: found.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
-        assert found.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
-        no_proxy(found.get("no_proxy", ""), cluster)
+        compare({scheme: present.get(f"{scheme}_proxy", "") for scheme in expected(cluster)}, cluster)
+        assert present.get("use_proxy", "on") == "on", f"{path} switches the proxy off"
+        no_proxy(present.get("no_proxy", ""), cluster)
     declared = {"http": cluster.proxy.http, "https": cluster.proxy.https}
     proxies = {f"{scheme}://outside.invalid/": proxy for scheme, proxy in declared.items() if proxy}
     for url, to in targets(host, proxies).items():
@@ -175,8 +175,8 @@ def test_docker_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     http, https, without = told.split("|")
     # The engine hides what stands before the @ when it is asked.
     hidden = {scheme: LOGIN.sub("//xxxxx:xxxxx@", url) for scheme, url in expected(cluster).items()}
-    for scheme, found in (("http", http), ("https", https)):
-        assert found.rstrip("/") == hidden.get(scheme, ""), f"{scheme} goes to {found or 'no proxy'}"
+    for scheme, present in (("http", http), ("https", https)):
+        assert present.rstrip("/") == hidden.get(scheme, ""), f"{scheme} goes to {present or 'no proxy'}"
     missing = set(cluster.proxy.no_proxy.hosts) - set(without.split(","))
     assert not missing, f"not reached directly: {', '.join(sorted(missing))}"
     started = variables(host.check_output("tr '\\0' '\\n' </proc/$(pgrep -o -x dockerd)/environ"))
@@ -203,14 +203,14 @@ def test_maven_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     not_overridden(host, node, cluster, "maven")
     for home in homes(host, cluster):
         root = xml.etree.ElementTree.fromstring(host.check_output("cat %s", f"{home}/.m2/settings.xml"))
-        found: dict[str, dict[str, str]] = {}
+        present: dict[str, dict[str, str]] = {}
         for proxy in root.iterfind(".//{*}proxies/{*}proxy"):
-            values = {each.tag.rpartition("}")[2]: each.text or "" for each in proxy}
+            values = {field.tag.rpartition("}")[2]: field.text or "" for field in proxy}
             if values.get("active", "true") == "true":
-                found.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
+                present.setdefault(values.get("protocol", "http"), values)  # Maven uses the first
         for scheme, declared in (("http", cluster.proxy.http), ("https", cluster.proxy.https)):
             if declared:
-                values = found.get(scheme, {})
+                values = present.get(scheme, {})
                 place = f"{values.get('host')}:{values.get('port', '8080')}" if values else "no proxy"
                 assert place == f"{declared.host}:{declared.port}", f"{scheme} goes to {place}"
                 login = values.get("username", ""), values.get("password", "")
@@ -224,14 +224,14 @@ def test_git_proxy(host: Host, node: Node, cluster: Cluster) -> None:
     if not host.exists("git"):
         pytest.skip("git is not installed")
     wanted = expected(cluster)
-    found = {
+    present = {
         scheme: host.run(
             "HOME=/root git config --get-urlmatch http.proxy %s", f"{scheme}://outside.invalid/"
         ).stdout.strip()
         for scheme in wanted
         if scheme != "ftp"
     }
-    compare({**found, "https": found.get("https", "")}, cluster, ("http",))
+    compare({**present, "https": present.get("https", "")}, cluster, ("http",))
 
 
 @check(when=tool("git"))
@@ -254,17 +254,17 @@ def test_package_manager_proxy(host: Host, node: Node, cluster: Cluster) -> None
     not_overridden(host, node, cluster, "apt")
     if host.exists("apt-config"):
         dump = host.check_output("apt-config dump")
-        found = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
-        compare(found, cluster)
+        present = dict(re.findall(r'^Acquire::(https?|ftp)::Proxy "(.*)";$', dump, re.MULTILINE))
+        compare(present, cluster)
     else:
         conf = host.check_output("cat /etc/dnf/dnf.conf 2>/dev/null || cat /etc/yum.conf")
-        found = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
+        present = dict(re.findall(r"^proxy(?:_(\w+))?[ \t]*=[ \t]*(.*?)[ \t]*$", conf, re.MULTILINE))
         declared = cluster.proxy.https or cluster.proxy.http
         assert declared
-        if found.get("", "").rstrip("/") == address(cluster, declared):
+        if present.get("", "").rstrip("/") == address(cluster, declared):
             return
-        assert found.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
-        login = (found.get("username", ""), found.get("password", ""))
+        assert present.get("", "").rstrip("/") == str(declared).rstrip("/"), "dnf uses a different proxy, or none"
+        login = (present.get("username", ""), present.get("password", ""))
         assert login == credentials(cluster), "dnf sends a different name or password to the proxy"
 
 

@@ -40,27 +40,27 @@ def mode(host: Host, cluster: Cluster) -> str:
 
 def all_modes(on: Server, cluster: Cluster) -> dict[str, str]:
     """`mode` of all servers by their hosts' names; "" for those that cannot be asked."""
-    found = {}
+    by_host = {}
     for node in cluster.with_role(Role.ZOOKEEPER):
         try:
-            found[node.name] = mode(on(node), cluster)
+            by_host[node.name] = mode(on(node), cluster)
         except TransportError:
-            found[node.name] = ""
-    return found
+            by_host[node.name] = ""
+    return by_host
 
 
 @check(Role.ZOOKEEPER)
 def test_zookeeper_members(host: Host, cluster: Cluster) -> None:
     """zoo.cfg lists every member with its ports"""
-    found = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
+    listed = {name: value.partition(";")[0] for name, value in settings(host).items() if name.startswith("server.")}
     members = cluster.with_role(Role.ZOOKEEPER)
     wanted = {f"server.{node.zookeeper_id}": server_line(node, cluster) for node in members}
-    if len(members) == 1 and not found:
+    if len(members) == 1 and not listed:
         return
     if cluster.origins.has_lists:  # the ids are the hosts' own
-        assert sorted(found.values()) == sorted(wanted.values()), f"it lists {found}"
+        assert sorted(listed.values()) == sorted(wanted.values()), f"it lists {listed}"
     else:
-        assert found == wanted, f"it lists {found}"
+        assert listed == wanted, f"it lists {listed}"
 
 
 def server_line(node: Node, cluster: Cluster) -> str:
@@ -79,9 +79,9 @@ def test_zookeeper_directories(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
     """Old snapshots are purged as declared"""
-    found, declared = settings(host), cluster.zookeeper.autopurge
-    assert found.get("autopurge.purgeInterval", "0") == str(declared.interval), "the interval is different"
-    assert found.get("autopurge.snapRetainCount", "3") == str(declared.retain), (
+    present, declared = settings(host), cluster.zookeeper.autopurge
+    assert present.get("autopurge.purgeInterval", "0") == str(declared.interval), "the interval is different"
+    assert present.get("autopurge.snapRetainCount", "3") == str(declared.retain), (
         "it keeps a different number of snapshots"
     )
 
@@ -89,14 +89,14 @@ def test_zookeeper_purges(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_id(host: Host, node: Node, cluster: Cluster) -> None:
     """myid is the host's persistent id"""
-    found = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
+    present = host.check_output("cat %s", f"{cluster.zookeeper.data_dir}/myid").strip()
     if not cluster.origins.has_lists:
-        assert found == str(node.zookeeper_id), f"it is {found}"
+        assert present == str(node.zookeeper_id), f"it is {present}"
         return
-    assert found.isdecimal(), f"it is {found}"
+    assert present.isdecimal(), f"it is {present}"
     if len(cluster.with_role(Role.ZOOKEEPER)) > 1:
-        listed = settings(host).get(f"server.{found}", "").partition(";")[0]
-        assert listed == server_line(node, cluster), f"it is {found}, which zoo.cfg gives to {listed or 'no server'}"
+        listed = settings(host).get(f"server.{present}", "").partition(";")[0]
+        assert listed == server_line(node, cluster), f"it is {present}, which zoo.cfg gives to {listed or 'no server'}"
 
 
 @check(Role.ZOOKEEPER)
@@ -125,9 +125,11 @@ def test_zookeeper_runs(host: Host, cluster: Cluster) -> None:
 @check(Role.ZOOKEEPER)
 def test_zookeeper_takes_part(host: Host, cluster: Cluster) -> None:
     """The server takes part in the quorum"""
-    found = mode(host, cluster)
+    present = mode(host, cluster)
     alone = len(cluster.with_role(Role.ZOOKEEPER)) == 1
-    assert found in (("standalone", "leader") if alone else ("leader", "follower")), f"it is {found or 'not serving'}"
+    assert present in (("standalone", "leader") if alone else ("leader", "follower")), (
+        f"it is {present or 'not serving'}"
+    )
 
 
 def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
@@ -140,9 +142,9 @@ def skip_if_too_old_for_tls(host: Host, cluster: Cluster) -> None:
 def test_zookeeper_requires_tls(host: Host, cluster: Cluster) -> None:
     """zoo.cfg requires TLS of the other servers"""
     skip_if_too_old_for_tls(host, cluster)
-    found = settings(host)
-    assert found.get("sslQuorum") == "true", "sslQuorum is off"
-    assert found.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
+    present = settings(host)
+    assert present.get("sslQuorum") == "true", "sslQuorum is off"
+    assert present.get("portUnification") != "true", "it accepts plain connections too (portUnification)"
 
 
 @check(Role.ZOOKEEPER, when=tls.is_declared)
@@ -161,7 +163,9 @@ def test_zookeeper_certificate(host: Host, node: Node, cluster: Cluster) -> None
 def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
     """One server leads, and all others follow it"""
     modes = all_modes(on, cluster)
-    told = ", ".join(f"{name} {f'is {found}' if found else 'does not serve'}" for name, found in modes.items())
+    told = ", ".join(
+        f"{name} {f'is {server_mode}' if server_mode else 'does not serve'}" for name, server_mode in modes.items()
+    )
     assert sorted(modes.values()) == ["follower"] * (len(modes) - 1) + ["leader"], told
 
 
@@ -169,5 +173,5 @@ def test_one_zookeeper_leads(on: Server, cluster: Cluster) -> None:
 def test_quorum_survives_a_loss(on: Server, cluster: Cluster) -> None:
     """The quorum survives the loss of any server"""
     modes = all_modes(on, cluster)
-    serving = [name for name, found in modes.items() if found in ("leader", "follower")]
+    serving = [name for name, server_mode in modes.items() if server_mode in ("leader", "follower")]
     assert len(serving) - 1 > len(modes) // 2, f"{len(serving)} of {len(modes)} serve"
