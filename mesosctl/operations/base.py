@@ -80,7 +80,7 @@ class Operation(ABC, Generic[P, R]):
     """Whether it applies an inventory from which all hosts but a single server may have been deleted."""
     shows_left_out = False
     """Whether the operator is told of the defaults that the cluster cannot have."""
-    works_without_secrets = False
+    works_without_vault = False
     """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. Its
     command must have `--accept`."""
     accepts_with = "bootstrap"

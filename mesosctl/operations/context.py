@@ -111,7 +111,7 @@ class Context:
     events: Events = field(default_factory=Events)
     accepted: Collection[str] = ()
     """The ids of the safety checks that the operator overrides."""
-    works_without_secrets: bool = False
+    works_without_vault: bool = False
     """As of the operation."""
     preview: bool = False
     """Whether somebody will read the plan before it is applied."""
@@ -194,9 +194,9 @@ class Context:
         self.ledger.facts.update(run.facts)
         self.ledger.unreachable.update(run.report.failures)
         refusals = identity.refusals(self.cluster, self.ledger.facts, self.accepted, may_shrink=may_shrink)
-        if self.works_without_secrets:
+        if self.works_without_vault:
             refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
-        refuse(refusals, self.accepted, command=self.action if self.works_without_secrets else "bootstrap")
+        refuse(refusals, self.accepted, command=self.action if self.works_without_vault else "bootstrap")
 
     def execute(self, steps: Sequence[Step], mode: Mode, *, guarded: bool = True, final: bool = False) -> Report:
         """Take the selected hosts through the steps; see `workflow.execute`. Returns the report, also after Ctrl-C.

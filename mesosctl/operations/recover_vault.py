@@ -56,7 +56,7 @@ class RecoveryPlan(Plan):
 
 class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
     action = "recover secrets"
-    works_without_secrets = True
+    works_without_vault = True
     accepts_with = action
 
     def __init__(self, *, pause: bool = False) -> None:

@@ -60,7 +60,7 @@ class ResetPlan(Plan):
 class Reset(Operation[ResetPlan, Outcome]):
     data: bool
     action = "reset"
-    works_without_secrets = True
+    works_without_vault = True
 
     def plan(self, context: Context) -> ResetPlan:
         refuse(context.cluster, context.limit)

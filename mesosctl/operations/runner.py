@@ -52,7 +52,7 @@ def perform(
     """
     ledger = Ledger(sources=context.ledger.sources)
     context = replace(context, action=operation.action, preview=dry_run or not yes, ledger=ledger)
-    context = replace(context, works_without_secrets=operation.works_without_secrets).accepting(*operation.accepts)
+    context = replace(context, works_without_vault=operation.works_without_vault).accepting(*operation.accepts)
     hosts = operation.hosts(context)
     with ExitStack() as stack:
         stack.callback(ledger.end_survey)

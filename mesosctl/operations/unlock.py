@@ -34,7 +34,7 @@ class Unlock(Operation[UnlockPlan, Unlocked]):
     """The reports of its plan and outcome have the hosts that could not be asked or released."""
 
     action = "unlock"
-    works_without_secrets = True
+    works_without_vault = True
     # The machine that left the locks may have been the only one with the current secrets and inventory.
     accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
 
