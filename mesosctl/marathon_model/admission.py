@@ -229,19 +229,31 @@ def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     yield from _unusable_texts(spec)
     yield from _labels(spec.labels, "/labels")
     yield from _volumes_on_output(spec)
+    yield from _unoffered_roles(spec, setup)
+    if isinstance(spec, Pod):
+        yield from _impossible_in_pod(spec, setup)
+    else:
+        yield from _impossible_in_app(spec, setup)
+
+
+def _unoffered_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     roles = spec.acceptedResourceRoles
     if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
         path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
         offered = " or ".join(dict.fromkeys(("*", setup.role)))
         yield Violation(path, f"this Marathon is never offered resources of {', '.join(roles)}; add {offered}")
-    if isinstance(spec, Pod):
-        yield from _variables(spec.environment, "/environment")
-        for index, container in enumerate(spec.containers):
-            yield from _variables(container.environment, f"/containers({index})/environment")
-            yield from _labels(container.labels, f"/containers({index})/labels")
-        if spec.networks[0].mode != "host" and not setup.apache_mesos:
-            yield Violation("/networks", "pods can only use the host's network; use the mode host, or a Docker app")
-        return
+
+
+def _impossible_in_pod(spec: Pod, setup: Setup) -> Iterator[Violation]:
+    yield from _variables(spec.environment, "/environment")
+    for index, container in enumerate(spec.containers):
+        yield from _variables(container.environment, f"/containers({index})/environment")
+        yield from _labels(container.labels, f"/containers({index})/labels")
+    if spec.networks[0].mode != "host" and not setup.apache_mesos:
+        yield Violation("/networks", "pods can only use the host's network; use the mode host, or a Docker app")
+
+
+def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
     yield from _variables(spec.env, "/env")
     if spec.id.rpartition("/")[2] in _ROUTES:
         yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")

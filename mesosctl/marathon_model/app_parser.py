@@ -7,7 +7,7 @@ defaults.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any, Literal, get_args
 
@@ -210,10 +210,36 @@ def _complete(start: App, form: AppForm, network_name: str | None) -> App:
         fields["constraints"] = _constraints(form.constraints)
     if form.dependencies is not None:
         fields["dependencies"] = tuple(sorted({absolute(id, group) for id in form.dependencies}))
-    if form.fetch or form.uris is not None:
-        fields["fetch"] = form.fetch or tuple(Fetch(uri, extract=uri.endswith(_ARCHIVES)) for uri in form.uris or ())
-    elif form.fetch is not None:
-        fields["fetch"] = ()
+    if (fetch := _fetch(form)) is not None:
+        fields["fetch"] = fetch
+    fields |= _cleared_fields(form)
+    if (networks := _networks(form)) is not None:
+        fields["networks"] = networks or _HOST
+    container = form.container or (ContainerForm("MESOS") if form.ipAddress else None)
+    if container is not None:
+        fields["container"] = _container(container, form)
+    if (ports := _port_definitions(form)) is not None:
+        fields["portDefinitions"] = ports
+    return _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+
+
+def _fetch(form: AppForm) -> tuple[Fetch, ...] | None:
+    """The files to fetch, given as `fetch` or as the older `uris`; None if both are left out."""
+    if form.fetch or form.uris is None:
+        return form.fetch
+    return tuple(Fetch(uri, extract=uri.endswith(_ARCHIVES)) for uri in form.uris)
+
+
+def _port_definitions(form: AppForm) -> tuple[PortDefinition, ...] | None:
+    """The ports, given as `portDefinitions` or as the older `ports`; None if both are left out."""
+    if form.portDefinitions is not None or form.ports is None:
+        return form.portDefinitions
+    return tuple(PortDefinition(port) for port in form.ports)
+
+
+def _cleared_fields(form: AppForm) -> dict[str, Any]:
+    """`cmd` and `args` replace each other, and an empty `user` or `resourceLimits` removes the present one."""
+    fields: dict[str, Any] = {}
     if form.cmd is not None and not form.args:
         fields["args"] = ()
     elif form.args and form.cmd is None:
@@ -222,44 +248,42 @@ def _complete(start: App, form: AppForm, network_name: str | None) -> App:
         fields["user"] = None
     if form.resourceLimits == ResourceLimits():
         fields["resourceLimits"] = None
-    networks = _networks(form)
-    if networks is not None:
-        fields["networks"] = networks or _HOST
-    container = form.container or (ContainerForm("MESOS") if form.ipAddress else None)
-    if container is not None:
-        fields["container"] = _container(container, form)
-    ports = form.portDefinitions
-    if ports is None and form.ports is not None:
-        ports = tuple(PortDefinition(port) for port in form.ports)
-    if ports is not None:
-        fields["portDefinitions"] = ports
-    return _with_defaults(msgspec.structs.replace(start, **fields), form, network_name)
+    return fields
 
 
 def _refuse_contradictions(form: AppForm) -> None:
-    docker = form.container.docker if form.container else None
-    wrong = []
+    """Refuse a definition whose older and newer forms disagree."""
+    violations = list(_contradictions(form))
+    if form.container:
+        violations += _container_contradictions(form.container, form)
+    if violations:
+        raise ValidationError(*violations)
+
+
+def _contradictions(form: AppForm) -> Iterator[Violation]:
     if form.uris and form.fetch and form.uris != tuple(item.uri for item in form.fetch):
-        wrong.append(Violation("/uris", "may not be set in conjunction with fetch"))
+        yield Violation("/uris", "may not be set in conjunction with fetch")
     if form.ports and form.portDefinitions and form.ports != tuple(port.port for port in form.portDefinitions):
-        wrong.append(Violation("/", "cannot specify both ports and port definitions"))
+        yield Violation("/", "cannot specify both ports and port definitions")
     if form.ipAddress and (form.ports or form.portDefinitions):
-        wrong.append(Violation("/", "cannot specify both an IP address and port"))
+        yield Violation("/", "cannot specify both an IP address and port")
     if form.ipAddress and form.networks:
-        wrong.append(Violation("/", "must not specify both networks and ipAddress"))
-    if docker and docker.network and form.networks:
-        wrong.append(Violation("/", "must not specify both container.docker.network and networks"))
-    if docker and docker.network == "NONE":
-        wrong.append(Violation("/container/docker/network", "NONE is not supported"))
-    if docker and docker.portMappings and form.container and form.container.portMappings:
-        wrong.append(Violation("/container", "cannot specify both portMappings and docker.portMappings"))
-    if form.ipAddress and form.ipAddress.discovery and form.ipAddress.discovery.ports and form.container:
-        if _engine(form.container) == "DOCKER":
-            wrong.append(Violation("/ipAddress", "ipAddress/discovery is not allowed for Docker containers"))
-        elif form.container.portMappings:
-            wrong.append(Violation("/container/portMappings", "may not be set in conjunction with ipAddress/discovery"))
-    if wrong:
-        raise ValidationError(*wrong)
+        yield Violation("/", "must not specify both networks and ipAddress")
+
+
+def _container_contradictions(container: ContainerForm, form: AppForm) -> Iterator[Violation]:
+    if docker := container.docker:
+        if docker.network and form.networks:
+            yield Violation("/", "must not specify both container.docker.network and networks")
+        if docker.network == "NONE":
+            yield Violation("/container/docker/network", "NONE is not supported")
+        if docker.portMappings and container.portMappings:
+            yield Violation("/container", "cannot specify both portMappings and docker.portMappings")
+    if form.ipAddress and form.ipAddress.discovery and form.ipAddress.discovery.ports:
+        if _engine(container) == "DOCKER":
+            yield Violation("/ipAddress", "ipAddress/discovery is not allowed for Docker containers")
+        elif container.portMappings:
+            yield Violation("/container/portMappings", "may not be set in conjunction with ipAddress/discovery")
 
 
 def _constraints(rows: tuple[tuple[str | None, ...], ...]) -> tuple[Constraint, ...]:
@@ -372,7 +396,8 @@ def _with_ports(app: App, form: AppForm, network_name: str | None) -> App:
     )
     container = app.container or Container()
     mappings = (PortMapping(name="default"),) if container.portMappings is None else container.portMappings
-    mappings += (PortMapping(),) * (len(form.ports or form.portDefinitions or ()) - len(mappings))
+    unmapped_ports = (form.ports or form.portDefinitions or ())[len(mappings) :]
+    mappings += tuple(PortMapping() for _ in unmapped_ports)
     if app.network == "container/bridge":
         mappings = tuple(replace(mapping, hostPort=0) if mapping.hostPort is None else mapping for mapping in mappings)
     container = replace(container, portMappings=mappings)

@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model.answers.verdict import Code, Consequences, Finding, Verdict
+from mesosctl.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
 from mesosctl.marathon_model.consequences import ClusterServices, action_of, consequences
 from mesosctl.marathon_model.edits import Edit, TreeDraft
 from mesosctl.marathon_model.errors import ModelError
@@ -94,7 +94,7 @@ class ChangeReview:
             for notice in dangling(job_app(job), Group()) if job else ():
                 yield notice._replace(field=job_field(after, notice.field))
 
-        outcome = Consequences(after.id, "job", "none" if before == after else "replace" if before else "create")
+        outcome = Consequences(after.id, "job", _job_action(before, after))
         self._stored(after.id, notices(before), notices(after), outcome)
         self._consequences.append(outcome)
 
@@ -157,3 +157,9 @@ def _flattened(kind: Kind, id: str, raw: dict[str, Any], depth: int = 0) -> Iter
         for member in raw[name] if isinstance(raw.get(name), list) else ():
             if isinstance(member, dict) and isinstance(member.get("id"), str):
                 yield from _flattened(inner, absolute(member["id"], id or "/"), member, depth + 1)
+
+
+def _job_action(before: JobSpec | None, after: JobSpec) -> Action:
+    if before is None:
+        return "create"
+    return "none" if before == after else "replace"

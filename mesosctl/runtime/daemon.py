@@ -20,8 +20,12 @@ from mesosctl.runtime.url_credentials import without_url_secrets
 F = TypeVar("F", bound=Flags)
 
 _CONTROL = re.compile("[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]")
-_WARNING = ("WARNING", "warn")
-_ERROR = ("ERROR", "error", "fatal", "off")
+"""Control characters other than the tab, Unicode's line breaks, and the marks that change the direction of text."""
+_LEVELS = {
+    **dict.fromkeys(("WARNING", "warn"), logging.WARNING),
+    **dict.fromkeys(("ERROR", "error", "fatal", "off"), logging.ERROR),
+}
+"""By the names of Mesos and of Marathon. Any other name means INFO."""
 
 
 class Failure(msgspec.Struct, frozen=True):
@@ -79,11 +83,9 @@ def _log_to(program: str, flags: Flags) -> None:
         handlers.append(logging.StreamHandler())
     if flags.log_dir:
         handlers.append(_closed_log(Path(log_file(program, flags.log_dir))))
-    named = flags.logging_level
-    level = logging.WARNING if named in _WARNING else logging.ERROR if named in _ERROR else logging.INFO
     for handler in handlers:
         handler.setFormatter(PrintableFormatter("%(asctime)s %(levelname).1s %(name)s: %(message)s"))
-    logging.basicConfig(level=level, handlers=handlers, force=True)
+    logging.basicConfig(level=_LEVELS.get(flags.logging_level, logging.INFO), handlers=handlers, force=True)
 
 
 def _closed_log(path: Path) -> logging.Handler:

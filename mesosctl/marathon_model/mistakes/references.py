@@ -48,19 +48,36 @@ def _volumes(app: App) -> Iterator[Notice]:
         return  # the driver knows the names
     persistent = [volume.containerPath for volume in app.volumes if volume.persistent]
     files = [posixpath.basename(item.destPath or item.uri.partition("?")[0]) for item in app.fetch]
-    in_sandbox = {_top(volume.containerPath) for volume in app.volumes if volume.hostPath is None}
-    in_sandbox |= {*files, *(_top(item.destPath) for item in app.fetch if item.destPath), ".", ".."}
-    mounted = {_top(volume.hostPath) for volume in app.volumes if volume.hostPath}
-    unmounted = [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
+    in_sandbox = _sandbox_entries(app, files)
+    unmounted = _unmounted(persistent, app)
     suggested = set()
     for index, volume in enumerate(app.volumes):
         if volume.hostPath and not volume.hostPath.startswith("/") and _top(volume.hostPath) not in in_sandbox:
             near = closest(_top(volume.hostPath), [*persistent, *files]) or next(iter(unmounted), None)
             suggested.add(near)
             yield _unknown_volume(app, volume, f"/container/volumes({index})/hostPath", near)
-    for index, volume in enumerate(app.volumes if docker else ()):
+    if docker:
+        # A volume that was suggested for a misspelt mount needs no second notice.
+        yield from _volumes_outside_image(app, set(unmounted) - suggested)
+
+
+def _sandbox_entries(app: App, fetched_files: list[str]) -> set[str]:
+    """The names that a relative `hostPath` can begin with."""
+    volumes = (_top(volume.containerPath) for volume in app.volumes if volume.hostPath is None)
+    destinations = (_top(item.destPath) for item in app.fetch if item.destPath)
+    return {*volumes, *fetched_files, *destinations, ".", ".."}
+
+
+def _unmounted(persistent: list[str], app: App) -> list[str]:
+    """The persistent volumes that no mount refers to, and that the program is not told about."""
+    mounted = {_top(volume.hostPath) for volume in app.volumes if volume.hostPath}
+    return [name for name in persistent if name not in mounted and not _is_mentioned(name, app)]
+
+
+def _volumes_outside_image(app: App, unmounted: set[str]) -> Iterator[Notice]:
+    for index, volume in enumerate(app.volumes):
         name = volume.containerPath
-        if volume.persistent and name in unmounted and name not in suggested:
+        if volume.persistent and name in unmounted:
             message = f"is {name}, which the container sees only in its sandbox; the image's own data would be lost"
             fix = "write the absolute path at which the image keeps its data"
             yield Notice(Code.UNKNOWN_VOLUME, f"/container/volumes({index})/containerPath", message, fix)

@@ -288,8 +288,14 @@ class Containers:
         for name in ("stdout", "stderr"):
             open_output(executor.directory, name, executor.user).close()
         address = self._address
-        agent_id, file = self.agent.info.id.value, tls_file(self._flags.work_dir)
-        own = AgentAddress(address.ip, address.port, agent_id, address.hostname, self._tokens, file)
+        own = AgentAddress(
+            ip=address.ip,
+            port=address.port,
+            agent_id=self.agent.info.id.value,
+            hostname=address.hostname,
+            tokens=self._tokens,
+            tls_file=tls_file(self._flags.work_dir),
+        )
         grace = self._flags.executor_shutdown_grace_period
         times = (grace, self._flags.recovery_timeout, self._flags.executor_reregistration_timeout)
         environment = executor_environment(self._inherited, own, framework, executor, *times, self._shared)

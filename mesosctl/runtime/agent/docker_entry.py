@@ -14,7 +14,7 @@ from mesosctl.runtime.protocol.resources import Volume
 
 def reaches_host_as_root(executor: ExecutorRecord) -> bool:
     """Check whether a command in an executor's Docker container could act as root on the host."""
-    container, command = executor.info.container, executor.info.command
+    container = executor.info.container
     assert container is not None
     docker = docker_info(container)
     parameters = [(parameter.key, parameter.value) for parameter in docker.parameters]
@@ -23,14 +23,20 @@ def reaches_host_as_root(executor: ExecutorRecord) -> bool:
     mounts = [volume for volume in container.volumes if (volume.host_path or volume.source) and not is_secret(volume)]
     if not all(map(_is_own, mounts)):
         return True
-    shares_with_host = (
+    if not mounts and not _shares_with_host(executor, docker):
+        return False
+    users = [value.partition(":")[0] for key, value in parameters if key == "user"]
+    return is_root_inside(_has_unprivileged_user(executor, container, users), parameters)
+
+
+def _shares_with_host(executor: ExecutorRecord, docker: ContainerInfo.DockerInfo) -> bool:
+    """Whether it has the host's network, a persistent volume, or files that the host has fetched."""
+    command = executor.info.command
+    return (
         docker.network is ContainerInfo.DockerInfo.Network.HOST
-        or bool(mounts)
         or any(map(is_volume, executor.resources()))
         or bool(command and command.uris)
     )
-    users = [value.partition(":")[0] for key, value in parameters if key == "user"]
-    return shares_with_host and is_root_inside(_has_unprivileged_user(executor, container, users), parameters)
 
 
 def _is_own(mount: Volume) -> bool:

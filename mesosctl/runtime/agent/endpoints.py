@@ -78,7 +78,17 @@ def routes(
     log = log_file("mesos-agent", flags.log_dir) if flags.log_dir else None
     files = Files(lambda: attached_files(agent, log), partial(needed_for, agent), partial(app_at, agent))
     used, answers = SharedUsage(usage, clock), Shared()
-    context = AgentContext(agent, shown, metrics, LogLevel(clock), files, clock, nested, used, docker_sessions)
+    context = AgentContext(
+        agent=agent,
+        flags=shown,
+        metrics=metrics,
+        log_level=LogLevel(clock),
+        files=files,
+        clock=clock,
+        nested=nested,
+        usage=used,
+        docker_sessions=docker_sessions,
+    )
     return [
         web.post("/api/v1/executor", api.handle),
         *AgentOperatorApi(context).routes(),

@@ -138,21 +138,35 @@ class ImagePruner:
         records = self._record.images
         if not records:
             return
-        recorded = set(records)
+        await self._refresh(records)
+        for id in sorted(await self._unneeded(records, send)):
+            async with self._removing:
+                # A launch may have used the image while the frameworks were being asked.
+                if not self._launches and self._has_expired(records[id]):
+                    await self._remove(id)
+        self._save()
+
+    async def _refresh(self, records: dict[str, PulledImage]) -> None:
+        """Forget the images that are gone, and note which are in use."""
+        recorded = set(records)  # before the engine is asked: its answer lacks an image that is pulled meanwhile
         for id in recorded - {image["Id"] for image in await self._engine.images()}:
             del records[id]
         for id in await self._engine.images_in_use() & records.keys():
             records[id].used_at = self._now()
+
+    async def _unneeded(
+        self, records: dict[str, PulledImage], send: Callable[[agent_protocol.FromAgent], None]
+    ) -> set[str]:
+        """The ids of the expired images that none of their frameworks still needs."""
         expired = {id for id, image in records.items() if self._has_expired(image)}
         for framework in sorted({name for id in expired for name in records[id].frameworks}):
             own = {id for id in expired if framework in records[id].frameworks}
             needed = await self._ask(framework, frozenset(name for id in own for name in records[id].names), send)
-            expired -= own if needed is None else {id for name in needed for id in self._latest(name)}
-        for id in sorted(expired):
-            async with self._removing:
-                if not self._launches and self._has_expired(records[id]):
-                    await self._remove(id)
-        self._save()
+            if needed is None:  # without an answer, it may need all of them
+                expired -= own
+            else:
+                expired -= {id for name in needed for id in self._latest(name)}
+        return expired
 
     def _has_expired(self, image: PulledImage) -> bool:
         return self._now() - image.used_at >= self._retention

@@ -182,6 +182,6 @@ def _sandboxes(work_dir: Path) -> Iterator[Path]:
 
 def _holds_mount(path: Path) -> bool:
     """Check whether a file system is mounted below a path (see proc(5), mountinfo)."""
-    prefix = f"{path.resolve()}/".encode().replace(b" ", b"\\040")
+    prefix = f"{path.resolve()}/".encode().replace(b" ", b"\\040")  # the table writes a space in octal
     with open("/proc/self/mountinfo", "rb") as file:
         return any(line.split(b" ")[4].startswith(prefix) for line in file)

@@ -286,8 +286,8 @@ class Trash:
     def _entry(self, id: str, record: TrashRecord, state: EntryState) -> Entry:
         origin, disk = volume_path(self._work_dir, record.volume), disk_root(self._work_dir, record.volume)
         if record.inside:
-            return Entry(id, record, state, origin, origin / f"{_INSIDE}{id}", origin)
-        return Entry(id, record, state, origin, disk / TRASH / id, disk)
+            return Entry(id, record, state, origin=origin, path=origin / f"{_INSIDE}{id}", disk=origin)
+        return Entry(id, record, state, origin=origin, path=disk / TRASH / id, disk=disk)
 
     def _file(self, entry: Entry) -> Path:
         return self._records / f"{entry.id}.{entry.state}"

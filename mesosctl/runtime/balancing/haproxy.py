@@ -89,8 +89,10 @@ class Haproxy:
             self._program, "-c", "-f", candidate, stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
         )
         output = (await check.communicate())[0].decode(errors="replace")
+        if check.returncode == 0:
+            return ""
         alert = re.search(r"\[ALERT\].*? : (.*)", output)
-        return "" if check.returncode == 0 else alert[1] if alert else f"exit status {check.returncode}"
+        return alert[1] if alert else f"exit status {check.returncode}"
 
     async def load(self, configuration: str) -> None:
         """Start or reload, and wait until the new worker serves. Raises HaproxyError; the previous one then continues.

@@ -89,7 +89,12 @@ def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
     names = [info.name for info in container.network_infos if info.name]
     if len(names) > 1:
         raise RequestError(f"A container can join only one network, not {', '.join(names)}")
-    network = _Network.HOST if not names else _Network.BRIDGE if names == [BRIDGE_NETWORK] else _Network.USER
+    if not names:
+        network = _Network.HOST
+    elif names == [BRIDGE_NETWORK]:
+        network = _Network.BRIDGE
+    else:
+        network = _Network.USER
     mappings = tuple(
         ContainerInfo.DockerInfo.PortMapping(each.host_port, each.container_port, each.protocol)
         for info in container.network_infos
@@ -215,7 +220,8 @@ def limits_of(place: ContainerPlace, cpus_limit: float | None = None, mem_limit:
     limits: Json = {}
     if place.cpus > 0:
         limits["CpuShares"] = max(int(CPU_SHARES_PER_CPU * place.cpus), MIN_CPU_SHARES)
-    ceiling = cpus_limit if cpus_limit is not None else place.cpus if place.enable_cfs else math.inf
+    default_ceiling = place.cpus if place.enable_cfs else math.inf
+    ceiling = default_ceiling if cpus_limit is None else cpus_limit
     if 0 < ceiling < math.inf:
         quota = max(int(CFS_PERIOD_MICROSECONDS * ceiling), MIN_CFS_QUOTA_MICROSECONDS)
         limits |= {"CpuPeriod": CFS_PERIOD_MICROSECONDS, "CpuQuota": quota}
@@ -249,6 +255,11 @@ def _bind(volume: Volume, place: ContainerPlace) -> str:
                 raise RequestError(f"Docker containers do not support volumes of type {other}")
     if source is None:
         return target
+    return _path_bind(source, target, options, place)
+
+
+def _path_bind(source: str, target: str, options: str, place: ContainerPlace) -> str:
+    """`source` is a path of the host, or is relative to the sandbox."""
     if ":" in source or ":" in target:
         raise RequestError(f"The path '{source if ':' in source else target}' of a volume has a colon")
     if posixpath.isabs(source):

@@ -90,6 +90,7 @@ def _zip_time(member: zipfile.ZipInfo) -> float:
     while len(extra) >= 4:
         kind, size = struct.unpack_from("<HH", extra)
         data, extra = extra[4 : 4 + size], extra[4 + size :]
+        # A byte of flags, whose lowest bit says that the time of modification follows.
         if kind == _ZIP_TIMESTAMP and len(data) >= 5 and data[0] & 1:
             return int.from_bytes(data[1:5], "little")
     return time.mktime((*member.date_time, 0, 0, -1))

@@ -99,7 +99,8 @@ class BrowserHosts:
     def __init__(self, path: str | None) -> None:
         self._path = path
         self._looked = -_REREAD_SECONDS
-        self._seen: object = None
+        self._seen: tuple[int, ...] | str | None = None
+        """What identifies the file as it was last read, or the error of that attempt."""
         self._places: frozenset[WebOrigin] = frozenset()
 
     def places(self) -> frozenset[WebOrigin]:
@@ -112,7 +113,7 @@ class BrowserHosts:
     def _read(self, path: Path) -> None:
         try:
             status = path.stat()
-            seen: object = (status.st_ino, status.st_mtime_ns, status.st_size)
+            seen: tuple[int, ...] | str = (status.st_ino, status.st_mtime_ns, status.st_size)
             if seen != self._seen:
                 lines = (line.partition("#")[0].strip() for line in path.read_text(encoding="utf-8").splitlines())
                 self._places = frozenset(place(line) for line in lines if line)

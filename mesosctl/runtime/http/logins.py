@@ -57,7 +57,8 @@ class Logins:
         self.passwords = passwords or {}
         self._administrators = {name: LoginEntry(name, "admin") for name in self.passwords}
         self._listed: dict[str, LoginEntry] = {}
-        self._version: object = None
+        self._version: tuple[int, ...] | int | None = None
+        """What identifies the file as it was last read, or the errno of that attempt."""
         self._key = os.urandom(32)
         self._results: dict[bytes, bool] = {}
         self._hasher = ThreadPoolExecutor(1, "passwords")

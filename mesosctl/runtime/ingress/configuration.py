@@ -47,6 +47,7 @@ _MOST_PROXIES = 3
 _FORWARDING_HEADERS = "^(x[-_]forwarded[-_].*|forwarded|x[-_]real[-_]ip)$"
 """CGI and its descendants read `_` like `-`."""
 _PARENT_SEGMENT = r"(/|%2f|\x5c|%5c)([.]|%2e){2}(/|%2f|\x5c|%5c|;|$)"
+"""`/../` in a path, also percent-encoded or with backslashes."""
 _BY_NAME, _IS_INTERNAL = "{ var(txn.host) -m found }", "{ var(txn.internal) -m found }"
 _IS_PROBE, _OVER_HTTPS = "{ var(txn.probe) -m found }", "{ var(txn.scheme) -m str https }"
 

@@ -181,7 +181,16 @@ class Inbox(asyncio.Protocol):
         receiver, _, name = path.removeprefix("/").partition("/")
         assert self._transport
         secure = self._transport.get_extra_info("sslcontext") is not None
-        self._waiting.append(Incoming(pid, unquote(receiver), name, body, self._peer, self._reached, secure))
+        message = Incoming(
+            sender=pid,
+            receiver=unquote(receiver),
+            name=name,
+            body=body,
+            peer=self._peer,
+            reached=self._reached,
+            secure=secure,
+        )
+        self._waiting.append(message)
         self._waiting_bytes += len(body)
         self._transport.write(_ACCEPTED)
 

@@ -119,7 +119,9 @@ async def ask_agent(
     `call`: a request whose body is to be posted. A streamed one cannot be repeated.
     """
     is_stream = call is not None and call.content_type == MediaType.RECORDIO
-    body = None if call is None else call.content if is_stream else await call.read()
+    body: aiohttp.StreamReader | bytes | None = None
+    if call is not None:
+        body = call.content if is_stream else await call.read()
     while True:
         tls = await choice.settings(url.host or "", url.port or 0)
         try:

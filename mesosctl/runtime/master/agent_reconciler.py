@@ -33,18 +33,25 @@ class AgentReconciler:
         infos = {info.id.value: info for info in message.frameworks if info.id}
         ids = {task.framework_id.value for task in message.tasks}
         ids |= {executor.framework_id.value for executor in message.executors}
-        here = {each for each in (self._framework(agent, framework_id, infos) for framework_id in sorted(ids)) if each}
-        running = {(each.framework_id.value, each.executor.executor_id.value): each for each in message.executors}
+        frameworks = set(filter(None, (self._framework(agent, framework_id, infos) for framework_id in sorted(ids))))
+        self._remove_missing_executors(agent, message)
+        for framework in frameworks:
+            self._add_new_executors(agent, framework, message)
+        self._compare_tasks(agent, message.tasks)
+
+    def _remove_missing_executors(self, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
+        running = {(report.framework_id.value, report.executor.executor_id.value) for report in message.executors}
         for key in [key for key in agent.executors if key not in running]:
             self._tasks.remove_executor(agent.executors[key], recover=False)
-        for framework in here:
-            for executor in (
-                each.executor for each in message.executors if each.framework_id == framework.framework_id
-            ):
-                if (framework.id, executor.executor_id.value) not in agent.executors:
-                    record = MasterExecutor(executor, framework.id, agent.id, resources_of(executor.resources))
-                    self._tasks.add_executor(framework, agent, record)
-        self._compare_tasks(agent, message.tasks)
+
+    def _add_new_executors(
+        self, agent: RegisteredAgent, framework: Framework, message: agent_protocol.Register
+    ) -> None:
+        own = (report.executor for report in message.executors if report.framework_id == framework.framework_id)
+        for executor in own:
+            if (framework.id, executor.executor_id.value) not in agent.executors:
+                record = MasterExecutor(executor, framework.id, agent.id, resources_of(executor.resources))
+                self._tasks.add_executor(framework, agent, record)
 
     def _framework(
         self, agent: RegisteredAgent, framework_id: str, infos: dict[str, FrameworkInfo]

@@ -35,7 +35,10 @@ class AgentRecords:
         self._durable = self._registrar.recovered(AGENTS)
         for agent_id, record in self._durable.items():
             total = Resources.of(record.info.resources)
-            yield RegisteredAgent(agent_id, record.info, record.ip, "", total, record.registered), record.unreachable
+            agent = RegisteredAgent(
+                id=agent_id, info=record.info, ip=record.ip, version="", total=total, registered=record.registered
+            )
+            yield agent, record.unreachable
 
     def problem(self, agent: RegisteredAgent) -> str | None:
         """Return why the agent cannot be stored, or None."""

@@ -107,20 +107,8 @@ class Agents:
         if before and message.order < before.order:
             self._state.emit(CloseAgent(stream))  # this is late: the agent has registered again since
             return
-        agent = RegisteredAgent(
-            agent_id or self._state.new_agent_id(),
-            message.agent,
-            ip,
-            message.version,
-            total,
-            registered=before.registered if before else self._state.clock.now(),
-            order=message.order,
-            reregistered=self._state.clock.now() if agent_id else 0.0,
-        )
-        agent.info = msgspec.structs.replace(message.agent, id=AgentID(agent.id))
-        agent.checkpointed, agent.capabilities = message.checkpointed, message.capabilities
-        if before:
-            agent.acknowledged = before.acknowledged
+
+        agent = self._new_record(message, agent_id, ip, total, before)
         if problem := self._records.problem(agent):
             self._refuse(stream, problem)
             return
@@ -130,6 +118,27 @@ class Agents:
             for prepare in self._state.arriving:
                 prepare(agent)
         self._records.hold(agent, None, partial(self._admit, stream, agent, message))
+
+    def _new_record(
+        self, message: agent_protocol.Register, agent_id: str, ip: str, total: Resources, before: RegisteredAgent | None
+    ) -> RegisteredAgent:
+        """`agent_id` is empty at the first registration. `before`: what is known from earlier ones."""
+        assigned_id = agent_id or self._state.new_agent_id()
+        agent = RegisteredAgent(
+            id=assigned_id,
+            info=msgspec.structs.replace(message.agent, id=AgentID(assigned_id)),
+            ip=ip,
+            version=message.version,
+            total=total,
+            registered=before.registered if before else self._state.clock.now(),
+            order=message.order,
+            reregistered=self._state.clock.now() if agent_id else 0.0,
+            checkpointed=message.checkpointed,
+            capabilities=message.capabilities,
+        )
+        if before:
+            agent.acknowledged = before.acknowledged
+        return agent
 
     def _admit(self, stream: str, agent: RegisteredAgent, message: agent_protocol.Register) -> None:
         self._returning.discard(agent.id)

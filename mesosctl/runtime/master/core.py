@@ -34,6 +34,7 @@ from mesosctl.runtime.master.state import State
 from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.master.validation.calls import problem_of_call
 from mesosctl.runtime.master.weights import Weights
+from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call
 
@@ -95,9 +96,15 @@ class Master:
         """Return how many seconds a call of a scheduler must wait. Raises Refusal (503)."""
         if self._throttle is None:
             return 0.0
-        framework = self.state.frameworks.get(call.framework_id.value if call.framework_id else "")
-        info = call.subscribe.framework_info if call.subscribe else framework.info if framework else None
+        info = self.caller(call)
         return self._throttle.delay(info.principal if info else None)
+
+    def caller(self, call: Call) -> FrameworkInfo | None:
+        """Return the info of the framework that makes a call, or None if it is unknown."""
+        if call.subscribe:
+            return call.subscribe.framework_info
+        framework = self.state.frameworks.get(call.framework_id.value if call.framework_id else "")
+        return framework.info if framework else None
 
     def scheduler_aborted(self, framework: Framework) -> None:
         """Make no more offers to a framework until it subscribes again."""

@@ -66,12 +66,12 @@ def routes(server: Server, flags: Mapping[str, str], tls: Client | None = None) 
         return await metrics_view(state) | system_metrics() | own
 
     context = MasterContext(
-        server.master,
-        flags,
-        metrics,
-        subscribers,
-        LogLevel(state.clock),
-        Files(lambda: attached, lambda path: ("access_mesos_logs", None)),
+        master=server.master,
+        flags=flags,
+        metrics=metrics,
+        subscribers=subscribers,
+        log_level=LogLevel(state.clock),
+        files=Files(lambda: attached, lambda path: ("access_mesos_logs", None)),
     )
     views: dict[str, View] = {
         "/state": lambda state, query, permit: state_view(

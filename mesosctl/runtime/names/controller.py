@@ -34,6 +34,8 @@ _FAILURES = (UnboundError, HaproxyError, OSError, msgspec.MsgspecError)
 _FILE_SECONDS, _CHECK_SECONDS = 0.25, 2.0
 _TASKS_SECONDS = 6.0
 _replace = msgspec.structs.replace
+_FileIdentity = tuple[int, int]
+"""The inode, and the time of its last change."""
 
 
 class NamesController:
@@ -50,10 +52,12 @@ class NamesController:
         self._network = NetworkWatch(settings, settings_file.with_name("network"))
         self._dns = resolv_conf.read_host(settings)
         self._of_apps: dict[str, tuple[NamedApp, records.Records]] = {}
-        self._records_basis: object = None
+        self._records_basis: tuple[dict[str, str], NamesSettings, list[str]] | None = None
+        """The hosts' addresses, the settings and the unresolved hosts for which `_of_apps` is valid."""
         self._is_serving = False
         self._unreachable_tasks: set[Upstream] = set()
-        self._mounted: object = None
+        self._mounted: tuple[bool, _FileIdentity | None] | None = None
+        """Whether the resolver served at the last mount, and the host's resolv.conf at that time."""
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
         self._status = b""
 
@@ -156,7 +160,7 @@ class NamesController:
 
     async def _watch(self) -> None:
         """Notices changed files, and programs that have exited."""
-        seen: object = None
+        seen: list[_FileIdentity | None] = []
         programs: dict[str, ForwarderProcess | Unbound | VipBalancer]
         programs = {"the forwarder": self._forwarder, "unbound": self._unbound, "HAProxy": self._balancer}
         while True:
@@ -261,7 +265,7 @@ async def _failure_of(step: Awaitable[None]) -> str:
     return ""
 
 
-def _identity(path: str | Path) -> tuple[int, int] | None:
+def _identity(path: str | Path) -> _FileIdentity | None:
     try:
         status = os.stat(path)
     except OSError:

@@ -18,6 +18,8 @@ CONFIGURATION = "unbound.conf"
 _BATCH = 500
 _MOST_CHANGES = 5000
 """For more names, a reload is quicker."""
+_END_OF_LIST = "\x04"
+_POLL_SECONDS = 0.02
 
 
 class UnboundError(Exception):
@@ -97,12 +99,12 @@ class Unbound:
             command = (self._settings.unbound, "-d", "-c", self._folder / CONFIGURATION)
             (self._folder / "unbound.sock").unlink(missing_ok=True)
             self._process = await asyncio.create_subprocess_exec(*command)
-        for _ in range(START_SECONDS * 50):
+        for _ in range(round(START_SECONDS / _POLL_SECONDS)):
             with contextlib.suppress(FileNotFoundError, ConnectionError):
                 return await self._tell("status")
             if self.has_exited:
                 break
-            await asyncio.sleep(0.02)
+            await asyncio.sleep(_POLL_SECONDS)
         raise UnboundError("unbound did not start; its messages are in the log")
 
     async def _change(self, records: Records) -> None:
@@ -118,8 +120,9 @@ class Unbound:
             await self._tell_each("view_local_datas changing", _lines(shrunk))
         await self._tell_each("local_datas_remove", [*shrunk, *old.keys() - records.keys()])
         await self._tell_each("local_datas", _lines(added | shrunk))
-        for zone in ZONES if shrunk else ():
-            await self._tell(f"view_local_zone_remove changing {zone}")
+        if shrunk:
+            for zone in ZONES:
+                await self._tell(f"view_local_zone_remove changing {zone}")
 
     async def _tell_each(self, command: str, lines: Iterable[str]) -> None:
         """In batches, because unbound answers no query during a command."""
@@ -129,7 +132,10 @@ class Unbound:
 
     async def _tell(self, command: str, lines: Iterable[str] | None = None) -> None:
         """The protocol of unbound-control(8), which ends a list with the character EOT."""
-        text = "\n".join((f"UBCT1 {command}", *(() if lines is None else (*lines, "\x04")), ""))
+        request = [f"UBCT1 {command}"]
+        if lines is not None:
+            request += [*lines, _END_OF_LIST]
+        text = "\n".join(request) + "\n"
         try:
             async with asyncio.timeout(30):
                 reader, writer = await asyncio.open_unix_connection(self._folder / "unbound.sock")
@@ -139,4 +145,5 @@ class Unbound:
         except TimeoutError:
             raise UnboundError("unbound does not answer") from None
         if not reply or reply.startswith("error"):
-            raise UnboundError(f"unbound refuses {command}: {reply.partition(chr(10))[0] or 'no answer'}")
+            reason = reply.partition("\n")[0] or "no answer"
+            raise UnboundError(f"unbound refuses {command}: {reason}")

@@ -178,6 +178,7 @@ def open_terminal(tty: TTYInfo, user: str | None) -> tuple[int, int]:
 def set_size(descriptor: int, tty: TTYInfo) -> None:
     """Set the size of a terminal, if the message has one. Raises OSError."""
     if tty.window_size:
+        # struct winsize: rows and columns, then a size in pixels that Linux does not use.
         size = struct.pack("HHHH", tty.window_size.rows, tty.window_size.columns, 0, 0)
         fcntl.ioctl(descriptor, termios.TIOCSWINSZ, size)
 

@@ -124,7 +124,10 @@ def _ranges(tokens: list[str]) -> Value.Ranges:
 def _balanced(text: str, opening: str, closing: str) -> bool:
     depth = 0
     for character in text:
-        depth += (character == opening) - (character == closing)
+        if character == opening:
+            depth += 1
+        elif character == closing:
+            depth -= 1
         if depth < 0:
             return False
     return depth == 0

@@ -90,7 +90,8 @@ class CpuIsolator(CgroupIsolator):
         self._enable_cfs = enable_cfs
 
     def limit(self, container_id: str, held: Holding, *, first: bool) -> None:
-        ceiling = held.cpus_limit if held.cpus_limit is not None else held.cpus if self._enable_cfs else math.inf
+        default_ceiling = held.cpus if self._enable_cfs else math.inf
+        ceiling = default_ceiling if held.cpus_limit is None else held.cpus_limit
         has_ceiling = 0 < ceiling < math.inf
         quota = max(int(ceiling * PERIOD_MICROSECONDS), MIN_QUOTA_MICROSECONDS) if has_ceiling else None
         write = self._main.write

@@ -101,8 +101,10 @@ class ContainerGroups:
         """Return the directory for a new process of a container: its own group or the closest one around it."""
         while name and not self.path(name).is_dir():
             name = name.rpartition("/")[0]
+        if not name:
+            return None
         leaf = self.path(name) / _LEAF
-        return str(leaf if leaf.is_dir() else leaf.parent) if name else None
+        return str(leaf if leaf.is_dir() else leaf.parent)
 
     def names(self) -> set[str]:
         return {entry.name for entry in self._path.iterdir() if entry.is_dir()}

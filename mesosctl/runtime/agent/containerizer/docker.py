@@ -224,7 +224,17 @@ class DockerContainerizer:
     def update(self, executor: ExecutorRecord) -> None:
         if not executor.is_command:  # the container of a task never changes
             held = holding(executor)
-            place = ContainerPlace("", "", "", "", "", held.cpus, held.memory / MB, self._flags.cgroups_enable_cfs)
+            # Limits depend on the resources alone.
+            place = ContainerPlace(
+                socket="",
+                name="",
+                sandbox="",
+                mapped_sandbox="",
+                agent_work_dir="",
+                cpus=held.cpus,
+                mem=held.memory / MB,
+                enable_cfs=self._flags.cgroups_enable_cfs,
+            )
             limits = limits_of(place, held.cpus_limit, None if held.memory_limit is None else held.memory_limit / MB)
             self._spawn(self._update(f"{NAME_PREFIX}{executor.container_id}", limits))
 

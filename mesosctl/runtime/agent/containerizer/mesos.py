@@ -65,12 +65,12 @@ class MesosContainerizer:
             variables[TASK_USER] = executor.user
         self._fork_server.launch(
             SpawnRequest(
-                executor.container_id,
-                executor.directory,
-                variables,
-                Preparation(**preparation),
-                command,
-                executor.user,
+                container_id=executor.container_id,
+                directory=executor.directory,
+                environment=variables,
+                preparation=Preparation(**preparation),
+                command=command,
+                user=executor.user,
             )
         )
 

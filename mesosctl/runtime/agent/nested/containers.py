@@ -206,7 +206,14 @@ class NestedContainers:
         """Adopt the containers that the previous agent started within those of `roots`, and kill all others."""
         for kept in self._checkpoint.all():
             surroundings = Surroundings(kept.directory, kept.user, kept.environment, outlives=True)
-            container = NestedContainer(kept.id, surroundings, kept.pid, None, kept.is_forking, kept.started)
+            container = NestedContainer(
+                id=kept.id,
+                surroundings=surroundings,
+                pid=kept.pid,
+                switchboard=None,
+                is_forking=kept.is_forking,
+                started=kept.started,
+            )
             if start_time(kept.pid) != kept.started:
                 container.has_first_process = False
                 self._destroy(container)
@@ -343,6 +350,7 @@ class NestedContainers:
         is_wrapped = surroundings.outlives or adopts
         if is_wrapped:
             executable, arguments = KEEP_STATUS[0], [*KEEP_STATUS, executable, *arguments[1:]]
+
         inside, user = surroundings.inside, surroundings.user
         groups = self._groups.directories(container_id)
         way = entry(inside, groups, surroundings.directory, user, surroundings.environment) if inside else None
@@ -353,18 +361,12 @@ class NestedContainers:
         if self._confines(surroundings.user):
             preparations.append(forgo_new_privileges)
         spawn = partial(_spawn, executable, arguments, outside, user, tty, preparations)
+
         switchboard: Switchboard | None = None
         keep = partial(_open_output, self._outermost(container_id), surroundings)
         if attachable:
             switchboard = Switchboard(tty, surroundings.user, None if session else keep)
-            ends = switchboard.ends
-            try:
-                pid = spawn(ends.stdin, ends.stdout, ends.stderr)
-            except BaseException:
-                ends.close()
-                self._finish(switchboard)
-                raise
-            ends.close()
+            pid = self._spawn_attached(spawn, switchboard)
         else:
             with (
                 keep("stdout") as stdout,
@@ -373,7 +375,26 @@ class NestedContainers:
             ):
                 pid = spawn(file.fileno(), stdout.fileno(), stderr.fileno())
         is_forking = way is not None and way.is_forking
-        return NestedContainer(container_id, surroundings, pid, switchboard, is_forking, is_wrapped=is_wrapped)
+        return NestedContainer(
+            id=container_id,
+            surroundings=surroundings,
+            pid=pid,
+            switchboard=switchboard,
+            is_forking=is_forking,
+            is_wrapped=is_wrapped,
+        )
+
+    def _spawn_attached(self, spawn: Callable[[int, int, int], int], switchboard: Switchboard) -> int:
+        """Start a process whose input and output go through the agent. Returns its id."""
+        ends = switchboard.ends
+        try:
+            pid = spawn(ends.stdin, ends.stdout, ends.stderr)
+        except BaseException:
+            ends.close()
+            self._finish(switchboard)
+            raise
+        ends.close()
+        return pid
 
     def _status_file(self, container_id: ContainerID, surroundings: Surroundings) -> BinaryIO:
         """Open the standard input of a container that nobody can attach to."""

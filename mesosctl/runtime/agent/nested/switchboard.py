@@ -22,7 +22,7 @@ _CHUNK_BYTES = 64 * 1024
 _WAITING = 64
 """The most records that are buffered for a client."""
 END_OF_INPUT = b"\x04"
-"""For a terminal."""
+"""Ctrl-D, at which a terminal reports the end of input."""
 
 Data = ProcessIO.Data
 

@@ -120,13 +120,13 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
         save(file, boot_id.encode())
     resources = reader.optional(meta / RESOURCES, tuple[Resource, ...]) or ()
     if not folder.exists():
-        return RecoveredState(None, [], resources, rebooted, starts)
+        return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, starts=starts)
     folder = folder.resolve()
     info = reader.optional(folder / AGENT_INFO, AgentInfo)
-    if info is None:
-        return RecoveredState(None, [], resources, rebooted, starts, reader.errors)
-    frameworks = list(reader.frameworks(folder))
-    return RecoveredState(info, frameworks, resources, rebooted, starts, reader.errors)
+    frameworks = [] if info is None else list(reader.frameworks(folder))
+    return RecoveredState(
+        info=info, frameworks=frameworks, resources=resources, rebooted=rebooted, starts=starts, errors=reader.errors
+    )
 
 
 def forget(work_dir: str) -> None:

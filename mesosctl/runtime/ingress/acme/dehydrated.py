@@ -179,9 +179,14 @@ def failure(messages: str) -> OrderError:
         with contextlib.suppress(ValueError):
             reason = json.loads(detail[1], strict=False) if detail else reason
         reason = re.sub(r"/\.well-known/acme-challenge/[\w-]+", "/...", reason)  # the token means nothing to a reader
-        kind = "validation" if problem[1] in _VALIDATION_ERRORS and "Challenge is invalid" in messages else "refused"
+        if problem[1] == "rateLimited":
+            kind = "rate-limit"
+        elif problem[1] in _VALIDATION_ERRORS and "Challenge is invalid" in messages:
+            kind = "validation"
+        else:
+            kind = "refused"
         wait = re.search(r"(?mi)^retry-after: *([0-9]{1,9})\s*$", messages)
-        return OrderError("rate-limit" if problem[1] == "rateLimited" else kind, reason, int(wait[1]) if wait else 0)
+        return OrderError(kind, reason, int(wait[1]) if wait else 0)
     if request := re.search(r"(?m)^curl: .*|An error occurred while sending .*|Problem retrieving ACME.*", messages):
         return OrderError("unreachable", request[0])
     if external := re.search(r"This CA requires an external account", messages):

@@ -83,10 +83,18 @@ def run_view(runner: JobRunner, job_id: str, run: Run) -> RunStatus:
 def log_sources(state: JobState) -> dict[TaskPlace, bool]:
     """A job's tasks from the newest, each with whether it has ended."""
     tasks = (task for run in (*state.active, *state.finished) for task in run.tasks)
-    return {
-        TaskPlace(task.id, task.id, task.host, task.agent_id, "", version_text(task.staged_at)): task.ended
-        for task in sorted(tasks, key=lambda task: task.staged_at, reverse=True)
-    }
+    sources = {}
+    for task in sorted(tasks, key=lambda task: task.staged_at, reverse=True):
+        place = TaskPlace(
+            task_id=task.id,
+            instance=task.id,
+            host=task.host,
+            agent_id=task.agent_id,
+            version="",
+            staged_at=version_text(task.staged_at),
+        )
+        sources[place] = task.ended
+    return sources
 
 
 def add_metrics(runner: JobRunner, exposition: Exposition) -> None:

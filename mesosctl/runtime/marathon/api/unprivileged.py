@@ -164,22 +164,37 @@ class _Review:
         """The open fields of one part whose values are not harmless, and why."""
         match part:
             case app.App():
-                if self._never_root:
-                    if (part.user or "").partition(":")[0] in ("root", "0"):
-                        yield "user", f"root {_ADMIN}; use one of the image's accounts, or UID:GID"
-                elif part.user or not self._in_docker:
-                    yield from self._user(part.user or self._task_user)
-                if not self._in_docker:
-                    yield from _variables("env", part.env)
-                if self._root_inside and part.network == "host":
-                    yield "networks", f"the host's network {_CONFINE}; or use container/bridge"
+                return self._app_values(part)
             case pod.Pod():
-                if part.user and all(container.user for container in part.containers):
-                    yield from self._user(part.user)
-                yield from _variables("environment", part.environment)
+                return self._pod_values(part)
             case pod.PodContainer():
-                yield from self._user(part.user or self._spec.user or self._task_user)
-                yield from _variables("environment", part.environment)
+                return self._pod_container_values(part)
+            case _:
+                return self._nested_values(part)
+
+    def _app_values(self, spec: app.App) -> Iterator[tuple[str, str]]:
+        if self._never_root:
+            if (spec.user or "").partition(":")[0] in ("root", "0"):
+                yield "user", f"root {_ADMIN}; use one of the image's accounts, or UID:GID"
+        elif spec.user or not self._in_docker:
+            yield from self._user(spec.user or self._task_user)
+        if not self._in_docker:
+            yield from _variables("env", spec.env)
+        if self._root_inside and spec.network == "host":
+            yield "networks", f"the host's network {_CONFINE}; or use container/bridge"
+
+    def _pod_values(self, spec: pod.Pod) -> Iterator[tuple[str, str]]:
+        # Otherwise the pod's user is judged with a container that inherits it.
+        if spec.user and all(container.user for container in spec.containers):
+            yield from self._user(spec.user)
+        yield from _variables("environment", spec.environment)
+
+    def _pod_container_values(self, container: pod.PodContainer) -> Iterator[tuple[str, str]]:
+        yield from self._user(container.user or self._spec.user or self._task_user)
+        yield from _variables("environment", container.environment)
+
+    def _nested_values(self, part: msgspec.Struct) -> Iterator[tuple[str, str]]:
+        match part:
             case app.Container() if part.docker and not self._in_docker:
                 yield "type", "must be DOCKER for an image"
             case app.DockerParameter() if not is_harmless(part.key, part.value):

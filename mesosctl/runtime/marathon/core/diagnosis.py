@@ -26,7 +26,7 @@ from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import Obstacle, may_be_freed, obstacle
+from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, obstacle
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
 
@@ -230,7 +230,10 @@ class Diagnoser:
             queued = []
         if not queued and not lost:
             return None
-        bound = [instance for instance in (*queued, *lost) if instance.reservation] or lost
+
+        waiting = [*queued, *lost]
+        # An instance with a volume, or else an unreachable one, waits for one particular agent.
+        bound = [instance for instance in waiting if instance.reservation] or lost
         hosts = _hosts(bound)
         if not connected:
             blocked = Obstacle("no-master", "Marathon is not connected to a master")
@@ -238,23 +241,27 @@ class Diagnoser:
             blocked, hosts = refusal, ()
         elif bound:
             blocked = _absent_agents(bound[0], hosts)
-        elif declined:
-            spec = self._definition(queued[0])
-            blocked = obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
         else:
-            blocked = Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
+            blocked = self._obstacle_in_offers(app, queued[0], declined)
         if counts.old and may_be_freed(blocked, app, _old_definitions(app, active)):
             message = f"{blocked.message}; the old instances still hold their resources"
             blocked = blocked._replace(message=message, held_by_old=True)
+
         details = WaitingInstances(
-            instances=len(queued) + len(lost),
-            seconds=self._seconds_since(min(instance.since for instance in (*queued, *lost))),
+            instances=len(waiting),
+            seconds=self._seconds_since(min(instance.since for instance in waiting)),
             agents=len(declined),
             hosts=hosts,
             constraints=blocked.constraints,
             shortages=blocked.shortages,
         )
         return _Unplaced(blocked, details)
+
+    def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
+        if not declined:
+            return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
+        spec = self._definition(instance)
+        return obstacle(spec, declined, self._instances.agents(app.id), self._launcher.roles(spec))
 
     def _refusal_to_launch(self, queued: Sequence[Instance]) -> Obstacle | None:
         """Why Marathon itself launches nothing, whatever the agents offer."""

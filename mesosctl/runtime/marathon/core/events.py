@@ -21,8 +21,9 @@ Event = dict[str, Any]
 def status_update(instance: Instance, task_id: str, status: TaskStatus) -> Event:
     task = next((task for task in instance.tasks if task.id == task_id), None)
     infos = status.container_status.network_infos if status.container_status else ()
+    known_agent_id = instance.agent.id if instance.agent else ""
     return {
-        "slaveId": status.agent_id.value if status.agent_id else (instance.agent.id if instance.agent else ""),
+        "slaveId": status.agent_id.value if status.agent_id else known_agent_id,
         "taskId": task_id,
         "taskStatus": status.state.value,
         "message": status.message or "",

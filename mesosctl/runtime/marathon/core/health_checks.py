@@ -17,7 +17,7 @@ from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
-from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, ReadinessResult
+from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, InstanceTask, ReadinessResult
 from mesosctl.runtime.marathon.core.task_info import run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
 
@@ -222,17 +222,20 @@ class HealthChecks:
 
 
 def _pod_healthy(instance: Instance) -> bool | None:
-    """The health of a pod's containers, as their agent reports it. A finished one counts as healthy."""
+    """The health of a pod's containers, as their agent reports it."""
     assert isinstance(instance.app, Pod)
     checked = {container.name for container in instance.app.containers if container.healthCheck}
-    reported = [
-        True if task.condition is Condition.FINISHED else task.status.healthy if task.status else None
-        for task in instance.tasks
-        if task.container in checked
-    ]
+    reported = [_container_healthy(task) for task in instance.tasks if task.container in checked]
     if False in reported:
         return False
     return True if reported and None not in reported else None
+
+
+def _container_healthy(task: InstanceTask) -> bool | None:
+    """A finished container counts as healthy."""
+    if task.condition is Condition.FINISHED:
+        return True
+    return task.status.healthy if task.status else None
 
 
 def _alive(check: AppHealthCheck, result: ProbeResult) -> bool | None:
@@ -303,7 +306,13 @@ class ReadinessChecks:
         kept = result if check.preserveLastResponse else ProbeResult(connected=False)
         ready = result.status in check.httpStatusCodesForReady
         self._results[key] = ReadinessResult(
-            instance.app_id, check.name, probe.task_id, ready, kept.status, kept.content_type, kept.body
+            app=instance.app_id,
+            name=check.name,
+            task_id=probe.task_id,
+            ready=ready,
+            status=kept.status,
+            content_type=kept.content_type,
+            body=kept.body,
         )
         if ready:
             self._changed(instance.app_id)

@@ -39,7 +39,8 @@ def begun(
         if new is None:
             kind, message = EventKind.REMOVED, "removed"
         elif old is None:
-            kind, message = EventKind.CREATED, f"created with {new.instances} instance{'s' * (new.instances != 1)}"
+            instances = "1 instance" if new.instances == 1 else f"{new.instances} instances"
+            kind, message = EventKind.CREATED, f"created with {instances}"
         elif app_id in returned or not same_config(old, new):
             fields = dict(_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
             kind = EventKind.ROLLED_BACK if app_id in returned else EventKind.CHANGED
@@ -49,19 +50,32 @@ def begun(
             kind, message = EventKind.RESTARTED, "restarted"
         else:
             kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
-        names = tuple(fields)[:_MAX_FIELDS]
-        yield app_id, HistoryEvent(now, kind.value, message, by, deployment.version, deployment.id, names)
+        yield app_id, _event(deployment, kind, message, now, by=by, fields=tuple(fields)[:_MAX_FIELDS])
 
 
 def finished(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
     message = f"deployment finished after {duration(round(now - seconds(deployment.version)))}"
-    event = HistoryEvent(now, EventKind.DEPLOYED.value, message, None, deployment.version, deployment.id)
+    event = _event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
 
 
 def cancelled(deployment: Deployment, message: str, now: float, by: str | None) -> Iterator[tuple[str, HistoryEvent]]:
-    event = HistoryEvent(now, EventKind.CANCELLED.value, message, by, deployment.version, deployment.id)
+    event = _event(deployment, EventKind.CANCELLED, message, now, by=by)
     return ((app_id, event) for app_id in deployment.affected)
+
+
+def _event(
+    deployment: Deployment, kind: EventKind, message: str, now: float, *, by: str | None, fields: tuple[str, ...] = ()
+) -> HistoryEvent:
+    return HistoryEvent(
+        at=now,
+        kind=kind.value,
+        message=message,
+        by=by,
+        version=deployment.version,
+        deployment=deployment.id,
+        fields=fields,
+    )
 
 
 def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
@@ -69,18 +83,31 @@ def _differences(path: str, old: Any, new: Any) -> Iterator[tuple[str, str]]:
     if old == new or path in _VERSIONS:
         return
     if path.rpartition(".")[2] in _FREE_FORM:
-        old, new = old or {}, new or {}
-        changed = (key for key in {**old, **new} if old.get(key) != new.get(key))
-        yield from ((f"{path}.{key[:_MAX_CHARACTERS]}", "") for key in changed)
+        yield from _changed_keys(path, old or {}, new or {})
     elif isinstance(old, dict) and isinstance(new, dict):
         for key in {**old, **new}:
             yield from _differences(f"{path}.{key}" if path else key, old.get(key), new.get(key))
-    elif path == "containers" and [each["name"] for each in old] == [each["name"] for each in new]:
-        for first, second in zip(old, new, strict=True):
-            yield from _differences(f"{path}[{first['name']}]", first, second)
-    elif all(type(each) in (int, float) for each in (old, new)):
-        yield path, f" ({old:.10g} → {new:.10g})"
-    elif path.endswith(_IMAGES) and old and new:
-        yield path, f" ({old[:_MAX_CHARACTERS]} → {new[:_MAX_CHARACTERS]})"
+    elif path == "containers" and _names(old) == _names(new):
+        for before, after in zip(old, new, strict=True):
+            yield from _differences(f"{path}[{before['name']}]", before, after)
     else:
-        yield path, ""
+        yield path, _shown_values(path, old, new)
+
+
+def _changed_keys(path: str, old: Mapping[str, Any], new: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    for key in {**old, **new}:
+        if old.get(key) != new.get(key):
+            yield f"{path}.{key[:_MAX_CHARACTERS]}", ""
+
+
+def _names(containers: list[dict[str, Any]]) -> list[str]:
+    return [container["name"] for container in containers]
+
+
+def _shown_values(path: str, old: Any, new: Any) -> str:
+    """Only numbers and images are known to contain no secret."""
+    if type(old) in (int, float) and type(new) in (int, float):
+        return f" ({old:.10g} → {new:.10g})"
+    if path.endswith(_IMAGES) and old and new:
+        return f" ({old[:_MAX_CHARACTERS]} → {new[:_MAX_CHARACTERS]})"
+    return ""

@@ -45,27 +45,36 @@ class Obstacle(NamedTuple):
 
 def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
     """What rules out the agents that come closest. `placed`: the agents of the app's other instances."""
-    matches = tuple(_matches(app, [each.offer.agent for each in declined], placed))
-    candidates = [each for each in declined if Reason.CONSTRAINT not in each.reasons]
+    matches = tuple(_matches(app, [refusal.offer.agent for refusal in declined], placed))
+    candidates = [refusal for refusal in declined if Reason.CONSTRAINT not in refusal.reasons]
     if not candidates:
         return Obstacle("constraint", _too_slow(app, declined) or _unmet(matches, len(declined)), matches)
+    is_constrained = len(candidates) < len(declined)
+
     for reason, cause, message in _EXCLUDED:
-        candidates = [each for each in candidates if reason not in each.reasons]
+        candidates = [candidate for candidate in candidates if reason not in candidate.reasons]
         if not candidates:
             return Obstacle(cause, message, matches)
-    shortages = tuple(_shortages(app, candidates, roles))
-    if not shortages:
-        fixed = ", ".join(str(port) for demand in demands(app) for port in demand.ports if port)
-        message = f"no agent offers its host ports ({fixed})" if fixed else "no agent has enough free ports"
-        return Obstacle("ports", message, matches)
-    lacking = [each for each in shortages if each.largest_offer < each.needed]
-    needs = " and ".join(_amount(each) for each in lacking or shortages)
-    largest = " and ".join(f"{each.largest_offer:.10g}" for each in lacking)
-    among = " that meets its constraints" if any(Reason.CONSTRAINT in each.reasons for each in declined) else ""
-    offered = (
-        f"the largest offer{among} has {largest}" if lacking else f"no single offer{among} has everything it needs"
-    )
-    return Obstacle("resources", f"needs {needs}; {offered}", matches, shortages)
+
+    if shortages := tuple(_shortages(app, candidates, roles)):
+        return Obstacle("resources", _describe_shortages(shortages, is_constrained=is_constrained), matches, shortages)
+    return Obstacle("ports", _describe_missing_ports(app), matches)
+
+
+def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) -> str:
+    """`is_constrained`: whether the app's constraints have ruled out other agents."""
+    offer = "offer that meets its constraints" if is_constrained else "offer"
+    lacking = [shortage for shortage in shortages if shortage.largest_offer < shortage.needed]
+    needs = " and ".join(map(_amount, lacking or shortages))
+    if not lacking:  # each resource is on offer, but on different agents
+        return f"needs {needs}; no single {offer} has everything it needs"
+    largest = " and ".join(f"{shortage.largest_offer:.10g}" for shortage in lacking)
+    return f"needs {needs}; the largest {offer} has {largest}"
+
+
+def _describe_missing_ports(app: RunSpec) -> str:
+    fixed = ", ".join(str(port) for demand in demands(app) for port in demand.ports if port)
+    return f"no agent offers its host ports ({fixed})" if fixed else "no agent has enough free ports"
 
 
 def may_be_freed(blocked: Obstacle, app: RunSpec, old: Sequence[RunSpec]) -> bool:
@@ -111,18 +120,20 @@ def _too_slow(app: RunSpec, declined: Sequence[DeclinedOffer]) -> str | None:
 
 
 def _unmet(matches: Sequence[ConstraintMatch], agents: int) -> str:
-    unmet = [each for each in matches if not each.agents] or [each for each in matches if each.agents < agents]
+    met_by_none = [match for match in matches if not match.agents]
+    unmet = met_by_none or [match for match in matches if match.agents < agents]
     if not unmet:
         return "the agents are in a different region from the master; a constraint on @region allows that"
-    of = f"of {agents} agent{'s' * (agents != 1)}"
-    told = ", ".join(f"{':'.join(each.constraint)} matches {each.agents} {of}" for each in unmet)
-    return f"no agent meets all constraints: {told}" if len(unmet) > 1 else f"the constraint {told}"
+    total = "1 agent" if agents == 1 else f"{agents} agents"
+    counts = ", ".join(f"{':'.join(match.constraint)} matches {match.agents} of {total}" for match in unmet)
+    return f"no agent meets all constraints: {counts}" if len(unmet) > 1 else f"the constraint {counts}"
 
 
 def _shortages(app: RunSpec, declined: Sequence[DeclinedOffer], roles: Collection[str]) -> Iterator[Shortage]:
     for reason, name in _SCALARS.items():
-        if any(reason in each.reasons for each in declined):
+        if any(reason in refusal.reasons for refusal in declined):
             needed = sum(getattr(demand, name) for demand in demands(app))
             if reason is Reason.DISK:
                 needed += sum(volume.size for _, volume in persistent_volumes(app))
-            yield Shortage(name, round(needed, 3), max(each.offer.pool.total(name, roles) for each in declined))
+            largest_offer = max(refusal.offer.pool.total(name, roles) for refusal in declined)
+            yield Shortage(name, round(needed, 3), largest_offer)

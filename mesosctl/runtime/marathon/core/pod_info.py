@@ -182,19 +182,21 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
 def _health_check(check: PodHealthCheck, own: _HostPorts) -> tasks.HealthCheck:
     """The check that the agent runs, inside the container's network."""
     ports = {endpoint.name: endpoint.containerPort or host or 0 for endpoint, host in own}
-    kind = tasks.HealthCheck.Type
+    kind = tasks.HealthCheck.Type.COMMAND
     http = tcp = command = None
     if check.http:
+        kind = tasks.HealthCheck.Type.HTTP
         scheme = (check.http.scheme or "HTTP").lower()
         http = tasks.HealthCheck.HTTPCheckInfo(
             port=ports[check.http.endpoint], scheme=scheme, path=check.http.path or "/"
         )
     elif check.tcp:
+        kind = tasks.HealthCheck.Type.TCP
         tcp = tasks.HealthCheck.TCPCheckInfo(port=ports[check.tcp.endpoint])
     elif check.exec:
         command = command_info(check.exec.command)
     return tasks.HealthCheck(
-        type=kind.HTTP if http else kind.TCP if tcp else kind.COMMAND,
+        type=kind,
         http=http,
         tcp=tcp,
         command=command,

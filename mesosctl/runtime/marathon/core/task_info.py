@@ -11,7 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.marathon_model import App, AppHealthCheck, EnvSecret, Fetch, PortDefinition, PortMapping, ResourceLimits
 from mesosctl.marathon_model import AppVolume as AppVolume
-from mesosctl.marathon_model.app import HttpCheck, ShellCommand, TcpCheck
+from mesosctl.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, never_root
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
@@ -204,21 +204,10 @@ def _container(
     tty = TTYInfo() if app.tty else None
     volumes = tuple(_volumes(app.volumes, secrets))
     if container and container.type == "DOCKER" and container.docker:
-        docker = container.docker
         return ContainerInfo(
             type=ContainerInfo.Type.DOCKER,
             volumes=volumes,
-            docker=DockerInfo(
-                image=docker.image,
-                network=_DockerNetwork[app.network],
-                port_mappings=tuple(
-                    DockerInfo.PortMapping(host_port=host, container_port=inside, protocol=protocol)
-                    for host, inside, protocol in _mappings(app, ports)
-                ),
-                privileged=docker.privileged,
-                parameters=(*(Parameter(given.key, given.value) for given in docker.parameters), *confinement),
-                force_pull_image=docker.forcePullImage,
-            ),
+            docker=_docker_info(app, container.docker, ports, confinement),
             network_infos=networks if app.network == "container" else (),
             tty_info=tty,
         )
@@ -236,6 +225,20 @@ def _container(
         mesos=ContainerInfo.MesosInfo(image) if image else None,
         network_infos=networks,
         tty_info=tty,
+    )
+
+
+def _docker_info(app: App, docker: Docker, ports: Sequence[int | None], confinement: Sequence[Parameter]) -> DockerInfo:
+    return DockerInfo(
+        image=docker.image,
+        network=_DockerNetwork[app.network],
+        port_mappings=tuple(
+            DockerInfo.PortMapping(host_port=host, container_port=inside, protocol=protocol)
+            for host, inside, protocol in _mappings(app, ports)
+        ),
+        privileged=docker.privileged,
+        parameters=(*(Parameter(given.key, given.value) for given in docker.parameters), *confinement),
+        force_pull_image=docker.forcePullImage,
     )
 
 
@@ -285,7 +288,9 @@ def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
     found = []
     for asked, host in zip(app.ports, ports, strict=True):
         inside = asked.port if isinstance(asked, PortDefinition) else asked.containerPort
-        scope = {} if app.network == "host" else {"network-scope": "host" if host is not None else "container"}
+        scope = {}
+        if app.network != "host":
+            scope["network-scope"] = "container" if host is None else "host"
         for protocol in asked.protocol.split(","):
             found.append(
                 Port(

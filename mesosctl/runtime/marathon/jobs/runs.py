@@ -71,12 +71,10 @@ def with_run(state: JobState, run: Run) -> JobState:
         return replace(state, active=tuple(run if each.id == run.id else each for each in state.active))
     finished = [run, *state.finished]
     dropped = [each for each in finished if each.succeeded == run.succeeded][KEPT_RUNS:]
-    return replace(
-        without_run(state, run),
-        finished=tuple(each for each in finished if each not in dropped),
-        success_count=state.success_count + run.succeeded,
-        failure_count=state.failure_count + (not run.succeeded),
-    )
+    state = replace(without_run(state, run), finished=tuple(each for each in finished if each not in dropped))
+    if run.succeeded:
+        return replace(state, success_count=state.success_count + 1)
+    return replace(state, failure_count=state.failure_count + 1)
 
 
 def without_run(state: JobState, run: Run) -> JobState:

@@ -321,7 +321,14 @@ class Allocator:
             key = (turn.framework_id, turn.role, agent.id)
             made[key] = made.get(key, Resources()) + resources
 
-        cycle = Cycle(self._options, self._clock.monotonic(), self._frameworks, self._roles, self._quota, give)
+        cycle = Cycle(
+            options=self._options,
+            now=self._clock.monotonic(),
+            frameworks=self._frameworks,
+            roles=self._roles,
+            quota=self._quota,
+            give=give,
+        )
         if any(self._quota.guarantees.values()):
             self._random.shuffle(agents)
             for agent in agents:

@@ -134,8 +134,14 @@ class Drivers:
         except Refusal as refusal:
             self._tell(message, info, refusal.text)
             return
-        if not await self._admits(message, call):
-            return
+        if await self._admits(message, call):
+            await self._connect(message, call, info, principal, force=force)
+
+    async def _connect(
+        self, message: Incoming, call: Call, info: FrameworkInfo, principal: str | None, *, force: bool
+    ) -> None:
+        """Open the connection to a driver whose subscription is admitted, and subscribe it."""
+        sender = message.sender
         stream_id = str(uuid.uuid4())
         try:
             link = await self._dialer.connect(message, PROCESS, info.hostname, lambda: self._ended(stream_id, sender))
@@ -234,9 +240,7 @@ class Drivers:
             if delay := self._master.delay(call):
                 await asyncio.sleep(delay)
         except Refusal as refusal:
-            framework = self._master.state.frameworks.get(call.framework_id.value if call.framework_id else "")
-            info = call.subscribe.framework_info if call.subscribe else framework.info if framework else None
-            if info:
+            if info := self._master.caller(call):
                 self._tell(message, info, refusal.text)
             return False
         return True

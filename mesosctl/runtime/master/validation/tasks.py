@@ -243,7 +243,7 @@ def _problem_of_limits(task: TaskInfo, agent: RegisteredAgent) -> Problem:
     return None
 
 
-def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+def _problem_of_executor_type(executor: ExecutorInfo) -> Problem:
     if executor.type is ExecutorInfo.Type.DEFAULT:
         if executor.command is not None:
             return "'ExecutorInfo.command' must not be set for 'DEFAULT' executor"
@@ -253,6 +253,12 @@ def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: Re
             return "'ExecutorInfo.container.mesos.image' must not be set for 'DEFAULT' executor"
     if executor.type is ExecutorInfo.Type.CUSTOM and executor.command is None:
         return "'ExecutorInfo.command' must be set for 'CUSTOM' executor"
+    return None
+
+
+def _problem_of_executor(executor: ExecutorInfo, framework: Framework, agent: RegisteredAgent) -> Problem:
+    if problem := _problem_of_executor_type(executor):
+        return problem
     if problem := problem_of_id(executor.executor_id.value):
         return problem
     if executor.shutdown_grace_period and executor.shutdown_grace_period.nanoseconds < 0:
