@@ -1,4 +1,4 @@
-"""Recognizes stored data of a later release by a marker, and syncs data to disk.
+"""Recognizes stored data of a later release by a marker.
 
 There is one format so far, 1, and its data have no marker. Data of format 2 must begin with a marker `{"format": 2,
 "release": "…"}`, which this release looks for. Format 2 may only be written once an operator has said that no earlier
@@ -6,9 +6,6 @@ release will be needed again. Until then both releases can read everything.
 """
 
 from __future__ import annotations
-
-import os
-from pathlib import Path
 
 import msgspec
 
@@ -48,12 +45,3 @@ def read_counter(content: bytes, place: str) -> int:
     if marker:
         raise UnknownFormatError(place, marker)
     return int(number or b"0")
-
-
-def sync_folder(path: Path) -> None:
-    """Make the list of a folder's files durable, e.g. after a rename. Raises OSError."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        os.fsync(descriptor)
-    finally:
-        os.close(descriptor)

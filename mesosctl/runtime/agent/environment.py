@@ -12,6 +12,7 @@ import msgspec
 
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.tokens import Tokens, agent_process
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
 from mesosctl.runtime.flags.kinds import format_duration
@@ -126,10 +127,7 @@ def write_tls(work_dir: str, inherited: Mapping[str, str]) -> None:
     path, variables = Path(tls_file(work_dir)), executor_variables(inherited)
     if not variables and not path.exists():
         return  # TLS was never on
-    new = path.with_suffix(".new")
-    new.write_bytes(msgspec.json.encode(variables))
-    new.chmod(0o644)
-    new.replace(path)
+    write_atomically(path, msgspec.json.encode(variables), mode=0o644, sync=False, temporary=path.with_suffix(".new"))
 
 
 def share_authorities(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:

@@ -22,7 +22,7 @@ from msgspec import field
 
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent.checkpoint import META
-from mesosctl.runtime.agent.journal import save
+from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.docker.engine import Engine, EngineError, Json
 from mesosctl.runtime.protocol.basics import FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -209,7 +209,7 @@ class ImagePruner:
         content = msgspec.json.encode(self._record)
         if content != self._saved:
             try:
-                save(self._path, content)
+                write_durably(self._path, content)
                 self._saved = content
             except OSError as error:
                 log.warning("Cannot write %s: %s", self._path, error)

@@ -24,11 +24,11 @@ from mesosctl.runtime.agent.checkpoint import AGENT_INFO, JOURNAL, LATEST, META,
 from mesosctl.runtime.agent.effects import AgentEffects
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord, UnusableVolume
 from mesosctl.runtime.agent.reserve import Reserve
+from mesosctl.runtime.atomic_files import sync_folder, write_atomically, write_durably, write_fully
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.executor import Event
 from mesosctl.runtime.protocol.resources import Resource
-from mesosctl.runtime.stored_data import sync_folder
 
 _LONG_BYTES = 16 * 2**20
 _LATER_SECONDS = 0.5
@@ -68,13 +68,13 @@ class Journal:
         self._encode = msgspec.json.Encoder().encode
 
     def save(self, path: str, content: bytes) -> None:
-        save(self._meta / path, content)
+        write_durably(self._meta / path, content)
 
     def register(self, agent_id: str, info: bytes) -> None:
         folder = self._meta / agent_folder(agent_id)
         folder.mkdir(parents=True, exist_ok=True)
         if not folder.joinpath(AGENT_INFO).exists() or folder.joinpath(AGENT_INFO).read_bytes() != info:
-            save(folder / AGENT_INFO, info)
+            write_durably(folder / AGENT_INFO, info)
         latest = self._meta / LATEST
         if not latest.is_symlink() or os.readlink(latest) != agent_id:
             new = latest.with_name(".latest")
@@ -198,7 +198,7 @@ class Journal:
         """Append the whole line or nothing. Raises OSError."""
         before = os.fstat(self._file).st_size
         try:
-            _write(self._file, line)
+            write_fully(self._file, line)
             os.fdatasync(self._file)
         except OSError:
             os.ftruncate(self._file, before)
@@ -307,35 +307,19 @@ def apply(folder: Path, changes: list[FileChange]) -> None:
 
 
 def _apply(path: Path, offset: int | None, content: bytes) -> None:
-    target = path if offset is not None else path.with_name(f".{path.name}.new")
-    file = os.open(target, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC | (os.O_TRUNC if offset is None else 0), 0o600)
+    """Without fsync: the journal has the change until all its files are on the disk."""
+    if offset is None:
+        write_atomically(path, content, mode=0o600, sync=False)
+        return
+    file = os.open(path, os.O_CREAT | os.O_WRONLY | os.O_CLOEXEC, 0o600)
     try:
-        os.lseek(file, offset or 0, os.SEEK_SET)
-        _write(file, content)
+        os.lseek(file, offset, os.SEEK_SET)
+        write_fully(file, content)
     finally:
         os.close(file)
-    if offset is None:
-        os.replace(target, path)
-
-
-def save(path: Path, content: bytes) -> None:
-    """Replace a file, durably, making its folder. Raises OSError."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    new = path.with_name(f".{path.name}.new")
-    with new.open("wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    os.replace(new, path)
-    sync_folder(path.parent)
 
 
 def _discard(folder: Path) -> None:
     os.sync()
     with suppress(FileNotFoundError):
         folder.joinpath(_OLD).unlink()
-
-
-def _write(file: int, content: bytes) -> None:
-    while content:
-        content = content[os.write(file, content) :]

@@ -12,7 +12,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META
-from mesosctl.runtime.agent.journal import save
+from mesosctl.runtime.atomic_files import write_durably
 
 RECORD = f"{META}/images.private"
 
@@ -34,12 +34,12 @@ class PrivateImages:
         """Note a pull with a task's login. An image that everybody could use before stays theirs. Raises OSError."""
         if image in self._groups or not was_cached:
             self._groups.setdefault(image, set()).add(_group_of(owner))
-            save(self._path, msgspec.json.encode(self._groups))
+            write_durably(self._path, msgspec.json.encode(self._groups))
 
     def publish(self, image: str) -> None:
         """Note a pull with the agent's login or none, which every task could repeat. Raises OSError."""
         if self._groups.pop(image, None):
-            save(self._path, msgspec.json.encode(self._groups))
+            write_durably(self._path, msgspec.json.encode(self._groups))
 
 
 def _group_of(owner: str) -> str:

@@ -31,11 +31,10 @@ import msgspec
 from msgspec import field
 
 from mesosctl.runtime.agent.containerizer.disk import used_bytes
-from mesosctl.runtime.agent.journal import save
 from mesosctl.runtime.agent.reserve import Reserve
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
+from mesosctl.runtime.atomic_files import sync_folder, write_durably
 from mesosctl.runtime.protocol.resources import Resource
-from mesosctl.runtime.stored_data import sync_folder
 
 log = logging.getLogger(__name__)
 
@@ -300,7 +299,7 @@ class Trash:
         def write() -> None:
             self._records.parent.mkdir(exist_ok=True)
             self._records.mkdir(mode=0o700, exist_ok=True)
-            save(self._file(entry), msgspec.json.encode(entry.record))
+            write_durably(self._file(entry), msgspec.json.encode(entry.record))
 
         self._reserve.spend(write)
 

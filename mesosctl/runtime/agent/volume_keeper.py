@@ -13,11 +13,11 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.agent.checkpoint import META, NAME_BYTES, is_file_name
-from mesosctl.runtime.agent.journal import save
 from mesosctl.runtime.agent.records import UnusableVolume
 from mesosctl.runtime.agent.reserve import ENOUGH
 from mesosctl.runtime.agent.trash import Entry, EntryState, Trash
 from mesosctl.runtime.agent.volumes import is_volume, is_whole_disk, persistence_id, volume_path
+from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.resources import Resource
 
 log = logging.getLogger(__name__)
@@ -142,4 +142,4 @@ class VolumeKeeper:
         times = self.created | {str(path): self._now() for path, _ in new}
         self.created = {str(path): times[str(path)] for path, _ in live if str(path) in times}
         with suppress(OSError):
-            save(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))
+            write_durably(Path(self.work_dir, CREATED), msgspec.json.encode(self.created))

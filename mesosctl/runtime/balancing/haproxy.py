@@ -5,13 +5,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import re
 import resource
 import signal
 from collections.abc import Sequence
 from pathlib import Path
 from typing import NamedTuple, Protocol
+
+from mesosctl.runtime.atomic_files import write_atomically
 
 START_SECONDS = 60
 STOP_SECONDS = 20
@@ -50,15 +51,6 @@ def connection_limit() -> str:
     """
     descriptors = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], _MOST_DESCRIPTORS)
     return f"  maxconn {descriptors * 2 // 5}\n  no strict-limits"
-
-
-def write_atomically(path: Path, content: bytes) -> None:
-    new = path.with_name(f".{path.name}.new")
-    with new.open("wb") as file:
-        file.write(content)
-        file.flush()
-        os.fsync(file.fileno())
-    new.replace(path)
 
 
 class HaproxyPlace(Protocol):

@@ -17,7 +17,8 @@ from typing import BinaryIO, Protocol
 
 import msgspec
 
-from mesosctl.runtime.stored_data import UnknownFormatError, sync_folder
+from mesosctl.runtime.atomic_files import sync_folder
+from mesosctl.runtime.stored_data import UnknownFormatError
 
 Changes = Mapping[str, bytes | None]
 """New values by key; None removes one."""

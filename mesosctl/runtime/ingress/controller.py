@@ -23,8 +23,9 @@ import msgspec
 
 from mesosctl.marathon_model.answers.serving import REPORT_SECONDS
 from mesosctl.marathon_model.deployment_groups import access_of, members
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
-from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError, write_atomically
+from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
 from mesosctl.runtime.ingress import certificate_list, proofs
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer

@@ -16,9 +16,9 @@ import msgspec
 
 from mesosctl.marathon_model.answers.serving import RouteRevision, route_key
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
-from mesosctl.runtime.balancing.haproxy import write_atomically
 from mesosctl.runtime.ingress.settings import IngressSettings
 
 log = logging.getLogger(__name__)

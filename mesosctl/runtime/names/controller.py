@@ -19,7 +19,8 @@ import msgspec
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
 from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
-from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError, write_atomically
+from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
 from mesosctl.runtime.names import namespaces, records, resolv_conf, systemd_resolved, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules

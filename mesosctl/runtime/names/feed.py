@@ -18,9 +18,9 @@ import msgspec
 
 from mesosctl.marathon_model.ingress import PortNumber
 from mesosctl.marathon_model.names import NamedApp, NamesAnswer, RelativeName
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
-from mesosctl.runtime.balancing.haproxy import write_atomically
 from mesosctl.runtime.names.settings import NamesSettings
 
 log = logging.getLogger(__name__)

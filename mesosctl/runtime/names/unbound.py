@@ -9,7 +9,8 @@ import signal
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
-from mesosctl.runtime.balancing.haproxy import START_SECONDS, write_atomically
+from mesosctl.runtime.atomic_files import write_atomically
+from mesosctl.runtime.balancing.haproxy import START_SECONDS
 from mesosctl.runtime.names.records import TTL, ZONES, Records
 from mesosctl.runtime.names.settings import NamesSettings
 

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.agent import recovery
-from mesosctl.runtime.agent.journal import save
+from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.coordination.registry import NAME, FileStorage, MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.stored_data import UnknownFormatError, read_counter
@@ -76,8 +76,8 @@ def test_a_backup_is_not_restored(tmp_path: Path, caplog: pytest.LogCaptureFixtu
 
 @pytest.mark.parametrize("strict", [True, False])
 def test_checkpoints_of_a_later_release_are_refused_and_left_untouched(tmp_path: Path, strict: bool) -> None:
-    save(tmp_path / "meta/starts", b"7 " + MARKER)
-    save(tmp_path / "meta/boot_id", b"one")
+    write_durably(tmp_path / "meta/starts", b"7 " + MARKER)
+    write_durably(tmp_path / "meta/boot_id", b"one")
     before = files(tmp_path)
     with pytest.raises(UnknownFormatError, match="meta/starts" + REFUSED):
         recovery.find(str(tmp_path), strict=strict, boot_id="another")

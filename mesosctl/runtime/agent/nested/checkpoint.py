@@ -21,6 +21,7 @@ from typing import BinaryIO
 import msgspec
 from msgspec import field
 
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.protocol.basics import ContainerID
 
 _KEEP_STATUS = """\
@@ -67,10 +68,7 @@ class NestedCheckpoint:
         """Raises OSError."""
         self._folder.mkdir(parents=True, exist_ok=True, mode=0o700)
         path = self._path(name)
-        new = path.with_suffix(".new")
-        with open(os.open(new, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
-            file.write(msgspec.json.encode(kept))
-        os.replace(new, path)
+        write_atomically(path, msgspec.json.encode(kept), mode=0o600, sync=False, temporary=path.with_suffix(".new"))
 
     def forget(self, name: str) -> None:
         self._path(name).unlink(missing_ok=True)

@@ -31,10 +31,11 @@ from mesosctl.runtime.agent.checkpoint import (
     RunInfo,
     Update,
 )
-from mesosctl.runtime.agent.journal import JournalError, replay, save
+from mesosctl.runtime.agent.journal import JournalError, replay
 from mesosctl.runtime.agent.records import ExecutorAddress, ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.task_registry import TaskRegistry
 from mesosctl.runtime.agent_protocol import TERMINAL
+from mesosctl.runtime.atomic_files import write_durably
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
@@ -107,7 +108,7 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     file = meta / BOOT_ID
     before = file.read_text().strip() if file.exists() else boot_id
     rebooted = before != boot_id
-    save(meta / STARTS, b"%d" % (starts + 1))
+    write_durably(meta / STARTS, b"%d" % (starts + 1))
     folder = meta / LATEST
     if folder.exists():
         try:
@@ -117,7 +118,7 @@ def find(work_dir: str, *, strict: bool, boot_id: str | None = None, completed: 
     if rebooted or not file.exists():  # written last: if that fails, the next start still sees the reboot
         if rebooted:
             log.info("This host was rebooted: its previous tasks are gone")
-        save(file, boot_id.encode())
+        write_durably(file, boot_id.encode())
     resources = reader.optional(meta / RESOURCES, tuple[Resource, ...]) or ()
     if not folder.exists():
         return RecoveredState(info=None, frameworks=[], resources=resources, rebooted=rebooted, starts=starts)

@@ -19,7 +19,7 @@ import tempfile
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from mesosctl.runtime.balancing.haproxy import write_atomically
+from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.ingress.acme import pem
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
