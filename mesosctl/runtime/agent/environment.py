@@ -10,13 +10,13 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.tokens import Tokens, agent_process
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN
 from mesosctl.runtime.flags.kinds import format_duration
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.process.task_process import with_environment
 from mesosctl.runtime.process.user import user_variables
 from mesosctl.runtime.protocol.cluster import FrameworkInfo

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.agent.authorized_view import sees_container
 from mesosctl.runtime.agent.core import CAPABILITIES, Agent
 from mesosctl.runtime.agent.records import ExecutorRecord, ExecutorState, FrameworkRecord, TaskRecord
 from mesosctl.runtime.agent.statistics import Usage, running, statistics
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.http.pieces import Later, Listed, at_once
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.statistics import ResourceStatistics
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Form, Resources, summary, with_checkpointed

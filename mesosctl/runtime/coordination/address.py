@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.http.credentials import read_logins
 
 ZOOKEEPER_SCHEME = "zk://"
@@ -40,7 +41,7 @@ class HostPort(msgspec.Struct, frozen=True):
     port: int
 
     def __str__(self) -> str:
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
+        return address_text(self.host, self.port)
 
 
 MasterAddress = ZooKeeperUrl | HostPort

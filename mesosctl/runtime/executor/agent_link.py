@@ -15,6 +15,7 @@ from typing import Any, Protocol
 
 import msgspec
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.executor.task_life import Identity
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
@@ -271,9 +272,9 @@ class AgentEndpoint(msgspec.Struct, frozen=True):
     def head(self, path: str, body: bytes, headers: str) -> bytes:
         """Return the head of a POST of JSON. `headers`: further header lines, each with its line end."""
         token = f"Authorization: Bearer {self.token}\r\n" if self.token else ""
-        host = f"[{self.host}]" if ":" in self.host else self.host
+        address = address_text(self.host, self.port)
         return (
-            f"POST {path} HTTP/1.1\r\nHost: {host}:{self.port}\r\nContent-Type: application/json\r\n"
+            f"POST {path} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\n"
             f"{token}{headers}Content-Length: {len(body)}\r\n\r\n"
         ).encode()
 

@@ -24,13 +24,13 @@ import aiohttp
 import msgspec
 from yarl import URL
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.clock import LoopClock
 from mesosctl.runtime.coordination.detection import detect, endpoint
 from mesosctl.runtime.framework.backoff import Backoff
 from mesosctl.runtime.framework.connection import MasterConnection
 from mesosctl.runtime.framework.errors import AbortedError
 from mesosctl.runtime.framework.session import Disconnected, Received, Session
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol.basics import AgentID, Credential, ExecutorID, FrameworkID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo, MasterInfo
 from mesosctl.runtime.protocol.codec import MediaType

@@ -25,6 +25,7 @@ from typing import NamedTuple
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
+from mesosctl.runtime.addresses import address_text, host_text
 from mesosctl.runtime.http.routing import tidy
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -55,8 +56,7 @@ class WebOrigin(NamedTuple):
     """Empty for the ports that browsers leave out, 80 and 443."""
 
     def __str__(self) -> str:
-        host = f"[{self.host}]" if ":" in self.host else self.host
-        return f"{host}:{self.port}" if self.port else host
+        return address_text(self.host, self.port) if self.port else host_text(self.host)
 
 
 def place(text: str) -> WebOrigin:

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from mesosctl.runtime.addresses import address_text
+
 _MAX_PORT = 65535
 
 
@@ -15,10 +17,6 @@ class Pid(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.id}@{address_text(self.host, self.port)}"
-
-
-def address_text(host: str, port: int) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def parse_pid(text: str) -> Pid:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from mesosctl.runtime.libprocess.address import address_text
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link, connect
 from mesosctl.runtime.tls import Client

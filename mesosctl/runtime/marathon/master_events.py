@@ -7,10 +7,10 @@ from base64 import b64encode
 from contextlib import suppress
 
 from mesosctl.runtime import needed_images
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.framework.errors import RefusedError
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.framework.session import Disconnected
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.images import NeededImages

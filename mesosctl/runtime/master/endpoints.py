@@ -12,6 +12,7 @@ from itertools import chain
 
 from aiohttp import hdrs, web
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.authorization import Permit
 from mesosctl.runtime.daemon import log_file
 from mesosctl.runtime.http.answers import empty_response
@@ -23,7 +24,6 @@ from mesosctl.runtime.http.numbers import whole_number
 from mesosctl.runtime.http.pieces import Later, Shared
 from mesosctl.runtime.http.redaction import shown_to
 from mesosctl.runtime.http.system import system_metrics
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.master.agent_files import agent_file_routes
 from mesosctl.runtime.master.agent_usage import agent_usage_route
 from mesosctl.runtime.master.operator import older

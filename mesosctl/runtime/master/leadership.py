@@ -20,12 +20,12 @@ from aiohttp.typedefs import Handler, Middleware
 from kazoo.exceptions import KazooException
 
 from mesosctl.runtime import agent_protocol
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.coordination.detection import endpoint
 from mesosctl.runtime.coordination.election import Election
 from mesosctl.runtime.coordination.registry import DeposedError, Storage
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.routing import route_path
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.master.core import Master
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.stored_data import UNKNOWN_FORMAT_STATUS, UnknownFormatError

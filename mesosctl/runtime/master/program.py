@@ -12,6 +12,7 @@ import uuid
 from msgspec.structs import replace
 
 from mesosctl.limits import ServerLimits
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.coordination.address import parse_zookeeper, with_logins
 from mesosctl.runtime.coordination.detection import ip_number
 from mesosctl.runtime.coordination.election import Election
@@ -23,7 +24,6 @@ from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.browsers import BrowserCheck
 from mesosctl.runtime.http.connections import ConnectionLimits, Connections
 from mesosctl.runtime.http.server import application, serve, without_jsonp
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.libprocess.dialer import Dialer
 from mesosctl.runtime.master import endpoints, whitelist
 from mesosctl.runtime.master.allocation_flags import allocation_options, rate_limits, roles, weights

@@ -10,9 +10,9 @@ from functools import lru_cache
 import msgspec
 from msgspec import Struct
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.clock import Timer
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.protocol import offers
 from mesosctl.runtime.protocol.basics import FrameworkID, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.cluster import AgentInfo, DrainInfo, FrameworkInfo

@@ -12,6 +12,7 @@ from collections.abc import Callable
 
 from msgspec.structs import replace
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.drivers.stream import ExecutorLink
 from mesosctl.runtime.agent.executor_api import ExecutorApi, ExecutorStreams, invalid
@@ -21,7 +22,7 @@ from mesosctl.runtime.http.audit import AuditLog
 from mesosctl.runtime.http.driver_messages import read_as
 from mesosctl.runtime.http.long_messages import prepare
 from mesosctl.runtime.libprocess import messages
-from mesosctl.runtime.libprocess.address import Pid, address_text, parse_pid
+from mesosctl.runtime.libprocess.address import Pid, parse_pid
 from mesosctl.runtime.libprocess.inbox import Incoming
 from mesosctl.runtime.libprocess.link import Link, connect
 from mesosctl.runtime.protocol.codec import MediaType

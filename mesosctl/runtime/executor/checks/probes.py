@@ -7,6 +7,7 @@ import ssl
 from collections.abc import Awaitable, Callable
 from urllib.parse import urljoin, urlsplit
 
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, Target, TcpTarget
 from mesosctl.runtime.protocol.containers import CommandInfo
 
@@ -57,9 +58,8 @@ def _cancel(task: asyncio.Task[None]) -> None:
 
 
 def _url(target: HttpTarget, host: str) -> str:
-    host = f"[{host}]" if ":" in host else host
     path = target.path if target.path.startswith(("/", "?")) or not target.path else f"/{target.path}"
-    return f"{target.scheme}://{host}:{target.port}{path}"
+    return f"{target.scheme}://{address_text(host, target.port)}{path}"
 
 
 async def connects(host: str, port: int) -> bool:

@@ -9,8 +9,8 @@ from functools import partial
 from aiohttp import web
 
 from mesosctl.marathon_model import App, InvalidJson, PortMapping, Violation
+from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.http.pieces import Later
-from mesosctl.runtime.libprocess.address import address_text
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body, deployed, flag, long_answer
 from mesosctl.runtime.marathon.api.conventions import wants_text

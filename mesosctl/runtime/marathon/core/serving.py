@@ -22,6 +22,7 @@ from mesosctl.marathon_model.answers.serving import (
 )
 from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
 from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
+from mesosctl.runtime.addresses import host_text
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
 
@@ -283,8 +284,7 @@ def _is_asked_for(owned: AppRoutes, route: IngressRoute) -> bool:
 
 
 def _service_url(route: IngressRoute, report: IngressReport) -> str:
-    address = f"[{report.address}]" if ":" in report.address else report.address
-    return f"{route.mode}://{address}:{route.port}"
+    return f"{route.mode}://{host_text(report.address)}:{route.port}"
 
 
 def _with(url: AppUrl, finding: _Finding) -> AppUrl:
