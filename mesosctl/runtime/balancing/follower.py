@@ -13,12 +13,14 @@ from abc import ABC, abstractmethod
 from base64 import b64encode
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple, Protocol
+from typing import NamedTuple, Protocol, TypeVar
 
 import aiohttp
 import msgspec
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=2, sock_read=10)
 _LEADER = "X-Marathon-Leader"
@@ -83,6 +85,14 @@ class MarathonFollower(ABC):
 
         It is cancelled if there is a new leader meanwhile.
         """
+
+    async def _next_answer(self, session: aiohttp.ClientSession, url: str, path: str, digest: str, kind: type[T]) -> T:
+        """The request of `_poll`."""
+        async with session.get(f"{url}{path}", params={"after": digest}, raise_for_status=True) as response:
+            answer = msgspec.json.decode(await response.read(), type=kind)
+        if not digest:
+            log.info("following Marathon at %s", url)
+        return answer
 
     async def _follow_at(self, access: MarathonAccess, url: str) -> None:
         """Follow one Marathon until the settings change."""

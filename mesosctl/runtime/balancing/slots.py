@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot
@@ -35,3 +35,9 @@ def slot_commands(old: ProxyBackend | None, new: ProxyBackend) -> list[str]:
         elif before and not after:
             removals.append(f"{server} state maint")
     return additions + removals
+
+
+def failed_slots(backend: ProxyBackend, failed_servers: Collection[tuple[str, str]]) -> set[tuple[str, int]]:
+    """The addresses of a backend's tasks that HAProxy has taken out. See `Haproxy.failed_servers`."""
+    name = backend.name
+    return {slot for number, slot in enumerate(backend.slots) if slot and (name, f"s{number}") in failed_servers}

@@ -23,10 +23,10 @@ import msgspec
 
 from mesosctl.marathon_model.answers.serving import REPORT_SECONDS
 from mesosctl.marathon_model.deployment_groups import access_of, members
-from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
-from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
+from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
+from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
 from mesosctl.runtime.ingress import certificate_list, proofs
 from mesosctl.runtime.ingress.acme.challenges import ChallengeServer
 from mesosctl.runtime.ingress.acme.dehydrated import Dehydrated
@@ -77,7 +77,7 @@ class IngressController:
         self._doubted_hosts: set[str] = set()
         """The host names that a reload may have affected, until they are tried again."""
         self._servers_asked_at = 0.0
-        self._written: dict[str, bytes] = {}
+        self._status_writer = StatusWriter()
         self._is_stopping = False
 
     async def run(self) -> None:
@@ -206,8 +206,8 @@ class IngressController:
             self._reporter.offer(None)
         else:
             self._reporter.offer(self._findings.report(plan, self._identity, refusal, self._renewal.failures()))
-        self._write(proofs.SERVED_FILE, served)
-        self._write("status.json", self._status(plan, refusal))
+        self._status_writer.write(self._settings.run_dir, proofs.SERVED_FILE, served)
+        self._status_writer.write(self._settings.run_dir, STATUS_FILE, self._status(plan, refusal))
 
     async def _failed_tasks(self, plan: ProxyPlan) -> set[TaskAddress]:
         """Those that HAProxy's checks have taken out. It is asked only every few seconds."""
@@ -215,12 +215,7 @@ class IngressController:
             return set()
         self._servers_asked_at = time.monotonic()
         failed = await self._haproxy.failed_servers()
-        return {
-            slot
-            for backend in plan.backends
-            for number, slot in enumerate(backend.slots)
-            if slot and (backend.name, f"s{number}") in failed
-        }
+        return {slot for backend in plan.backends for slot in failed_slots(backend, failed)}
 
     def _status(self, plan: ProxyPlan, refusal: str) -> dict[str, object]:
         troubles = (refusal, *self._findings.troubles(plan), self._feed.trouble)
@@ -232,12 +227,6 @@ class IngressController:
             "busy_ports": busy_ports(plan, self._planner.port_holders),
             "acme": self._renewal.report(),
         }
-
-    def _write(self, name: str, document: object) -> None:
-        if (content := msgspec.json.encode(document)) != self._written.get(name):
-            with contextlib.suppress(OSError):  # a full disk must not end the service
-                write_atomically(Path(self._settings.run_dir, name), content + b"\n")
-                self._written[name] = content
 
 
 def _affected_hosts(old: ProxyPlan | None, new: ProxyPlan) -> set[str]:

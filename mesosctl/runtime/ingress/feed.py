@@ -19,6 +19,7 @@ from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.ingress.settings import IngressSettings
 
 log = logging.getLogger(__name__)
@@ -61,17 +62,14 @@ class RouteFeed(MarathonFollower):
         self._file = Path(settings().work_dir) / "routes.json"
         self._addresses: dict[str, str] = {}
         self._lookups = asyncio.Semaphore(_PARALLEL_LOOKUPS)
-        self.latest = FedRoutes(self._stored(), {}, {})
+        self.latest = FedRoutes(read_stored(self._file, list[IngressRoute], "routes") or [], {}, {})
 
     @property
     def routes(self) -> list[IngressRoute]:
         return self.latest.routes
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        async with session.get(f"{url}/v2/ingress", params={"after": digest}, raise_for_status=True) as response:
-            answer = msgspec.json.decode(await response.read(), type=_RoutesAnswer)
-        if not digest:
-            log.info("following Marathon at %s", url)
+        answer = await self._next_answer(session, url, "/v2/ingress", digest, _RoutesAnswer)
         if answer.routes is None:
             return answer.digest
         if answer.blank and self.routes:
@@ -121,15 +119,6 @@ class RouteFeed(MarathonFollower):
         except (OSError, ValueError) as error:
             log.warning("cannot resolve %r: %s", host, error)
         return self._addresses.get(host, "")
-
-    def _stored(self) -> list[IngressRoute]:
-        try:
-            return msgspec.json.decode(self._file.read_bytes(), type=list[IngressRoute])
-        except FileNotFoundError:
-            return []
-        except (OSError, msgspec.MsgspecError) as error:
-            log.warning("starting without routes, because %s cannot be read: %s", self._file, error)
-            return []
 
 
 def _decoded(raw_routes: list[msgspec.Raw]) -> Iterator[IngressRoute]:

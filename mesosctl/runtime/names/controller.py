@@ -19,8 +19,8 @@ import msgspec
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
 from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
-from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
+from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
 from mesosctl.runtime.names import namespaces, records, resolv_conf, systemd_resolved, unbound
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.forwarder import ForwarderProcess, ForwardingRules
@@ -60,7 +60,7 @@ class NamesController:
         self._mounted: tuple[bool, _FileIdentity | None] | None = None
         """Whether the resolver served at the last mount, and the host's resolv.conf at that time."""
         self._troubles = {NamesTrouble.UPDATE: "", NamesTrouble.FILES: "", NamesTrouble.DISK: ""}
-        self._status = b""
+        self._status_writer = StatusWriter()
 
     async def run(self) -> None:
         """Serve until SIGTERM. Raises the errors of `_FAILURES`."""
@@ -90,7 +90,7 @@ class NamesController:
             self._is_serving = False
             with contextlib.suppress(OSError):
                 self._publish()
-                Path(self._settings.run_dir, "status.json").unlink(missing_ok=True)
+                Path(self._settings.run_dir, STATUS_FILE).unlink(missing_ok=True)
                 await self._feed.save()
             self._unbound.stop()
             self._balancer.retire()
@@ -251,10 +251,7 @@ class NamesController:
             "findings": [finding._asdict() for finding in findings],
             "problems": sorted(self._problems()),
         }
-        if (status := msgspec.json.encode(report)) != self._status:
-            with contextlib.suppress(OSError):  # a full disk must not end the service
-                write_atomically(Path(self._settings.run_dir, "status.json"), status + b"\n")
-                self._status = status
+        self._status_writer.write(self._settings.run_dir, STATUS_FILE, report)
 
 
 async def _failure_of(step: Awaitable[None]) -> str:

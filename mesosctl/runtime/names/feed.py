@@ -6,7 +6,6 @@ import asyncio
 import contextlib
 import functools
 import ipaddress
-import logging
 import socket
 import time
 from collections.abc import Callable
@@ -21,9 +20,8 @@ from mesosctl.marathon_model.names import NamedApp, NamesAnswer, RelativeName
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.names.settings import NamesSettings
-
-log = logging.getLogger(__name__)
 
 _RETRY_SECONDS = 0.5
 _LOOKUP_SECONDS = 60.0
@@ -61,7 +59,7 @@ class NameFeed(MarathonFollower):
         """The last write, at a shutdown, must not overtake one that is under way."""
         self._asked: set[str] = set()
         self._has_new_host = asyncio.Event()
-        self.known = self._stored()
+        self.known = read_stored(self._file, KnownNames, "names") or KnownNames()
 
     def address_of(self, host: str) -> str:
         """The IP address of a host; "" until `look_up_hosts` has found one."""
@@ -102,10 +100,7 @@ class NameFeed(MarathonFollower):
             self._saved = content
 
     async def _poll(self, session: aiohttp.ClientSession, url: str, digest: str) -> str:
-        async with session.get(f"{url}/v2/names", params={"after": digest}, raise_for_status=True) as response:
-            answer = msgspec.json.decode(await response.read(), type=NamesAnswer)
-        if not digest:
-            log.info("following Marathon at %s", url)
+        answer = await self._next_answer(session, url, "/v2/names", digest, NamesAnswer)
         if answer.digest != digest:
             self.take(answer)
             self._changed.set()
@@ -131,15 +126,6 @@ class NameFeed(MarathonFollower):
             apps[id] = _replace(app, vips=vips)
         known.apps, self.trouble = apps, ""
 
-    def _stored(self) -> KnownNames:
-        try:
-            return msgspec.json.decode(self._file.read_bytes(), type=KnownNames)
-        except FileNotFoundError:
-            return KnownNames()
-        except (OSError, msgspec.MsgspecError) as error:
-            log.warning("starting without names, because %s cannot be read: %s", self._file, error)
-            return KnownNames()
-
 
 async def _look_up(host: str) -> str:
     """Prefers IPv4, which bridge containers have, and avoids the loopback address that Debian gives a host's name."""
@@ -148,4 +134,10 @@ async def _look_up(host: str) -> str:
     except (OSError, ValueError):
         return ""
     addresses = (_as_address(str(destination[0])) for *_, destination in answers)
-    return min(addresses, key=lambda each: (each.startswith("127.") or each == "::1", ":" in each, each))
+    return min(addresses, key=_preference)
+
+
+def _preference(address: str) -> tuple[bool, bool, str]:
+    is_loopback = address.startswith("127.") or address == "::1"
+    is_ipv6 = ":" in address
+    return is_loopback, is_ipv6, address

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, connection_limit
-from mesosctl.runtime.balancing.slots import assign_slots, slot_commands
+from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
 from mesosctl.runtime.names.settings import NamesSettings
 
 
@@ -142,8 +142,8 @@ class VipBalancer(Haproxy):
         """Those that Marathon calls healthy, and to which HAProxy cannot connect."""
         failed = await self.failed_servers() if self.has_vips else set()
         unreachable = set()
-        for name, backend in self._backends.items():
-            down = {slot for number, slot in enumerate(backend.slots) if slot and (name, f"s{number}") in failed}
+        for backend in self._backends.values():
+            down = failed_slots(backend, failed)
             ready = (upstream for upstream in backend.route.upstreams if upstream.state == "ready")
             unreachable |= {upstream for upstream in ready if (upstream.host, upstream.port) in down}
         return unreachable

@@ -1,0 +1,43 @@
+"""The files that the ingress and the names keep: their status, and Marathon's last answer for the next start."""
+
+from __future__ import annotations
+
+import contextlib
+import logging
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from mesosctl.runtime.atomic_files import write_atomically
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+STATUS_FILE = "status.json"
+"""In the service's `run_dir`. `mesosctl status` reads it."""
+
+
+class StatusWriter:
+    """Writes JSON documents that others read, but only when they have changed."""
+
+    def __init__(self) -> None:
+        self._written: dict[str, bytes] = {}
+
+    def write(self, run_dir: str, name: str, document: object) -> None:
+        if (content := msgspec.json.encode(document)) != self._written.get(name):
+            with contextlib.suppress(OSError):  # a full disk must not end the service
+                write_atomically(Path(run_dir, name), content + b"\n")
+                self._written[name] = content
+
+
+def read_stored(file: Path, kind: type[T], what: str) -> T | None:
+    """What the previous run has stored; None if there is nothing readable. `what` names it in the warning."""
+    try:
+        return msgspec.json.decode(file.read_bytes(), type=kind)
+    except FileNotFoundError:
+        return None
+    except (OSError, msgspec.MsgspecError) as error:
+        log.warning("starting without %s, because %s cannot be read: %s", what, file, error)
+        return None
