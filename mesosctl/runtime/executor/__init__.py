@@ -3,7 +3,7 @@
 | module | job |
 | --- | --- |
 | `program` | The main function; chooses the executor. |
-| `command_core` | The command executor: what to do with its one task. `runtime.process` runs it. |
+| `command_core`, `command` | The command executor: what to do with its one task. `runtime.process` runs it. |
 | `default_core`, `default` | The default executor: task groups, which the agent runs in nested containers. |
 | `docker` | The executor of a task in a container of a Docker engine. |
 | `task_life` | What becomes of one task and what is reported of it; for all executors. `checks` is, too. |

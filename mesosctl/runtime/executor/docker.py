@@ -20,8 +20,8 @@ from mesosctl.runtime.docker.create import ContainerPlace, create_request
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.executor.agent_link import log
 from mesosctl.runtime.executor.checks.probes import LoopProber
+from mesosctl.runtime.executor.command import CommandProgram
 from mesosctl.runtime.executor.command_core import CommandExecutor
-from mesosctl.runtime.executor.program import CommandProgram
 from mesosctl.runtime.process.spawn import CUSTOM_EXECUTOR, DOCKER_PLACE
 from mesosctl.runtime.protocol.codec import decode
 from mesosctl.runtime.protocol.containers import CommandInfo

@@ -13,7 +13,7 @@ from contextlib import suppress
 import msgspec
 
 from mesosctl.runtime.executor.agent_link import AgentEndpoint
-from mesosctl.runtime.executor.program import CommandProgram
+from mesosctl.runtime.executor.command import CommandProgram
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, TaskID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.codec import decode, encode

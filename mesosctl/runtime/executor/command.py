@@ -1,0 +1,47 @@
+"""The command executor's program: it connects `command_core` to the agent and to the task's process."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import TYPE_CHECKING
+
+from mesosctl.runtime.clock import LoopClock
+from mesosctl.runtime.executor.agent_link import HOSTNAME, TLS_NOW, TOKEN, AgentEndpoint, AgentLink, log
+from mesosctl.runtime.executor.command_core import CommandExecutor
+from mesosctl.runtime.process.spawn import TASK_USER
+from mesosctl.runtime.process.task_process import TaskProcess
+from mesosctl.runtime.protocol.tasks import TaskInfo
+
+if TYPE_CHECKING:
+    from mesosctl.runtime.executor.checks.machine import CheckProber
+
+_PRIVATE = frozenset((TASK_USER, TOKEN, HOSTNAME, TLS_NOW, "LIBPROCESS_SSL_KEY_FILE", "LIBPROCESS_SSL_CERT_FILE"))
+"""The variables of the executor that its task does not get."""
+
+
+class CommandProgram(AgentLink):
+    """The command executor: `command_core` decides, and `task_process` runs the command."""
+
+    def __init__(self, environment: Mapping[str, str], agent: AgentEndpoint | None = None) -> None:
+        super().__init__(environment, agent)
+        self._executor = CommandExecutor(self.identity, self.shutdown_grace_seconds, LoopClock(), self)
+        inherited = {name: value for name, value in environment.items() if name not in _PRIVATE}
+        self._process = TaskProcess(inherited, environment.get(TASK_USER), self._executor.exited)
+
+    def start(self, task: TaskInfo) -> None:
+        self._process.start(task)
+        self._executor.started()
+
+    def signal(self, number: int) -> None:
+        self._process.signal(number)
+
+    def prober(self) -> CheckProber:
+        from mesosctl.runtime.executor.checks.probes import LoopProber  # most tasks have no checks
+
+        return LoopProber(self._process.run, lambda problem: log(f"A check had no result: {problem}"))
+
+    def adopt_orphans(self) -> None:
+        self._process.adopt_orphans()
+
+    async def run(self) -> None:
+        await self.serve_or_fail(self._executor, self._executor.crashed)
