@@ -137,11 +137,7 @@ class InstanceLifecycle:
         if last is not None and status.uuid is None and _is_same(last, status):
             return  # the answer to a reconciliation, and already stored
         if last is None or last.state is not status.state:
-            event = self._publish(events.status_update(instance, task_id, status))
-            if status.state in _SHOWN_FAILURES:
-                self._store_failure(event, status.state, status.message or "")
-            elif status.state is TaskState.TASK_KILLED and status.healthy is False:  # by its agent
-                self._store_failure(event, status.state, _KILLED_AS_UNHEALTHY + (status.message or "unknown"))
+            self._announce_state(instance, status)
         instance = _with_status(instance, task_id, condition, status, self._clock.now())
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
@@ -152,6 +148,14 @@ class InstanceLifecycle:
             self._continue(instance, condition, status, acknowledge)
             if any(task.condition.terminal for task in instance.tasks):
                 self._partly_ended(instance)
+
+    def _announce_state(self, instance: Instance, status: TaskStatus) -> None:
+        """Publish a task's new state. If it is a failure, store it as the app's last one."""
+        event = self._publish(events.status_update(instance, status.task_id.value, status))
+        if status.state in _SHOWN_FAILURES:
+            self._store_failure(event, status.state, status.message or "")
+        elif status.state is TaskState.TASK_KILLED and status.healthy is False:  # by its agent
+            self._store_failure(event, status.state, _KILLED_AS_UNHEALTHY + (status.message or "unknown"))
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's task; another one follows if its goal is to run. An unreachable instance is given up."""
@@ -248,16 +252,15 @@ class InstanceLifecycle:
         if not stays or instance.condition is Condition.UNREACHABLE_INACTIVE:
             self._remove(instance, condition, then)
             return
-        if condition in _LOST and instance.task and instance.task.started_at:
-            self._note_loss(instance, EventKind.LOST, "was lost")
-        elif condition is Condition.KILLED and not any(map(self._killed_by_marathon, instance.tasks)):
-            self._note_loss(instance, EventKind.KILLED, "was killed by Mesos")
+
+        self._note_outside_cause(instance, condition)
         self._forget(instance)
         now = self._clock.now()
         if condition in _FAILURES or any(map(_killed_as_unhealthy, instance.tasks)):
             self._launcher.failed(instance.app)
         self._crashes.ended(instance)
         self._publish(events.instance_changed(_replace(instance, condition=condition)))
+
         waiting = _replace(
             instance,
             condition=Condition.SCHEDULED if instance.goal is Goal.RUNNING else Condition.RESERVED,
@@ -274,6 +277,13 @@ class InstanceLifecycle:
             self._launcher.look_for_site()
         if instance.goal is Goal.RUNNING:
             self._launcher.enqueue(instance.app)
+
+    def _note_outside_cause(self, instance: Instance, condition: Condition) -> None:
+        """Tell the history if neither the task itself nor Marathon has ended it."""
+        if condition in _LOST and instance.task and instance.task.started_at:
+            self._note_loss(instance, EventKind.LOST, "was lost")
+        elif condition is Condition.KILLED and not any(map(self._killed_by_marathon, instance.tasks)):
+            self._note_loss(instance, EventKind.KILLED, "was killed by Mesos")
 
     def _killed_by_marathon(self, task: InstanceTask) -> bool:
         """Whether the task was killed on request or by its health check, which the history already has."""

@@ -272,14 +272,17 @@ class Launcher:
         """Launch on the offers. Yields after each launch and each answer to the master."""
         revives_before = self._revives.sent
         uses = [self._begin(offer) for offer in offers]
-        left, goes_on = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses)), True
-        while goes_on:
-            goes_on = False
+        launches_left = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses))
+        # One launch per offer and round spreads the instances over the agents.
+        has_progressed = True
+        while has_progressed:
+            has_progressed = False
             for use in uses:
-                if left and (self._reserve_one(use) or self._launch_one(use) or self._launch_job(use)):
-                    left -= 1
-                    goes_on = True
+                if launches_left and (self._reserve_one(use) or self._launch_one(use) or self._launch_job(use)):
+                    launches_left -= 1
+                    has_progressed = True
                 yield
+
         unused = [use.remaining.offer for use in uses if not use.operations]
         for use in uses:
             if use.operations:
@@ -288,16 +291,12 @@ class Launcher:
         self._decline(unused)
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
-        seeks_reservations = self._unneeded or self._instances.stranded or self._instances.needing_site
-        wants_offers = waiting or seeks_reservations or self.jobs.wants_offers
-        if not wants_offers and not self._suppressed:
-            self._suppressed = True
-            self._revives.cancel()
-            self._effects.suppress()
+        if not waiting:
+            self._suppress_if_idle()
 
         def answered() -> None:
             # A revive does not cover the offers that Marathon held at that moment.
-            if (not left or self._revives.sent != revives_before) and not self._suppressed:
+            if (not launches_left or self._revives.sent != revives_before) and not self._suppressed:
                 self._want_offers()
             self._revives.answered(len(unused))
 
@@ -305,6 +304,14 @@ class Launcher:
             answered()
         else:
             self._effects.persist((), answered)  # after the accepts, which wait for the store
+
+    def _suppress_if_idle(self) -> None:
+        """No instance is waiting. Ask for no more offers, unless reservations or jobs need them."""
+        seeks_reservations = self._unneeded or self._instances.stranded or self._instances.needing_site
+        if not (seeks_reservations or self.jobs.wants_offers or self._suppressed):
+            self._suppressed = True
+            self._revives.cancel()
+            self._effects.suppress()
 
     def _decline(self, offers: Sequence[Offer]) -> None:
         """An agent under maintenance is refused only until its window closes."""

@@ -424,7 +424,7 @@ class Marathon:
             changes.append(DeploymentAdded(deployment))
         self._effects.check(changes)
         new_apps = apps(target)
-        return PlannedUpdate(deployment, changes, new_apps, {**new_apps, **pods(target)}, returned)
+        return PlannedUpdate(deployment, changes, apps=new_apps, specs={**new_apps, **pods(target)}, returned=returned)
 
     def overridden_by(self, deployment: Deployment, *, force: bool) -> tuple[str, ...]:
         """The running deployments that a new one would replace. Raises LockedError and TooManyDeploymentsError."""
