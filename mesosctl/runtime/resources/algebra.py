@@ -7,7 +7,7 @@ from collections.abc import Callable, ItemsView, Iterable
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import kinds, text, validation
 from mesosctl.runtime.resources.amounts import Amount, Items, Quantities, Ranges, ResourcesError, covers, minus, plus
-from mesosctl.runtime.resources.kinds import Form, Reservation, ResourceKind
+from mesosctl.runtime.resources.kinds import Form, ResourceKind
 from mesosctl.runtime.resources.roles import UNRESERVED
 
 
@@ -153,11 +153,6 @@ class Resources:
 
     def to_unreserved(self) -> Resources:
         return self._changed(lambda kind: kinds.reserved_as(kind, ()))
-
-    def push_reservation(self, reservation: Reservation) -> Resources:
-        """Return the resources with one more level of reservation. The caller ensures that the role is below the
-        present one."""
-        return self._changed(lambda kind: kinds.reserved_as(kind, (*kind.reservations, reservation)))
 
     def pop_reservation(self) -> Resources:
         """Return the resources without their last level of reservation, which all must have."""

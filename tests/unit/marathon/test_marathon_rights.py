@@ -13,11 +13,11 @@ from typing import Any, cast
 import aiohttp
 import msgspec
 import pytest
+from aiohttp import web
 
 from mesosctl.logins import LoginEntry, format_logins, hash_password
 from mesosctl.marathon_model import App, parse_app, parse_pod
-from mesosctl.runtime.marathon.api import rights, unprivileged
-from mesosctl.runtime.marathon.api.paths import route_names
+from mesosctl.runtime.marathon.api import paths, rights, unprivileged
 from mesosctl.runtime.marathon.api.server import application
 from tests.unit.marathon_api import Answer, Api, serving
 
@@ -77,6 +77,15 @@ def run(flags: tuple[str, ...]) -> Run:
             await test(api)
 
     return lambda test: asyncio.run(inside(test))
+
+
+def route_names(router: web.UrlDispatcher) -> Iterator[str]:
+    """The names of all routes, some of them repeatedly. Paths with ids are not in aiohttp's table, but behind it."""
+    for route in router.routes():
+        if below := paths._below(route):
+            yield from (below._name(method, pattern) for pattern, handlers in below._patterns for method in handlers)
+        elif route.resource:
+            yield f"{paths._method(route.method)} {route.resource.canonical}"
 
 
 def routes(api: Api) -> Iterator[tuple[str, str, str]]:

@@ -12,6 +12,7 @@ from mesosctl.runtime.protocol.quota import QuotaConfig
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources, ResourcesError
 from tests.unit.allocation import Small, domain, framework_info, scalars
+from tests.unit.reservations import push_reservation
 
 ALL = "cpus:4;mem:4096"
 HOST = AgentInfo(hostname="a.example")
@@ -420,7 +421,7 @@ def test_no_one_gives_back_what_they_have_not() -> None:
 def reserve(resources: str, role: str) -> Conversion:
     free = Resources.parse(resources)
     dynamic = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role=role)
-    return Conversion(free, free.push_reservation(dynamic))
+    return Conversion(free, push_reservation(free, dynamic))
 
 
 def test_a_reservation_out_of_an_offer_stays_with_the_agent() -> None:

@@ -14,6 +14,7 @@ from mesosctl.runtime.protocol.offers import Filters
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Conversion, Resources
 from tests.unit.allocation import Small, framework_info
+from tests.unit.reservations import push_reservation
 
 FRAMEWORKS = ["f1", "f2", "f3"]
 AGENTS = ["a1", "a2", "a3"]
@@ -150,7 +151,7 @@ class Life(RuleBasedStateMachine):
         role = data.draw(st.sampled_from(sorted(self.held[key].allocations())))
         consumed = self.held[key].allocations()[role].unreserved()
         dynamic = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role=role)
-        conversion = Conversion(consumed, consumed.push_reservation(dynamic))
+        conversion = Conversion(consumed, push_reservation(consumed, dynamic))
         if consumed:
             self.allocator.update_allocation(framework, agent, [conversion])
             self.held[key] = conversion.apply(self.held[key])

@@ -14,6 +14,7 @@ from mesosctl.runtime.protocol.resources import Resource, Value
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskGroupInfo, TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
+from tests.unit.reservations import push_reservation
 from tests.unit.simulation.books import TERMINAL, Books
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.world import Process, Stream, World, post
@@ -351,5 +352,5 @@ def _reservation(left: Resources, role: str) -> list[Offer.Operation]:
         return []
     reservation = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role=role)
     half = free.map(lambda kind, amount: amount // 2)
-    made = half.push_reservation(reservation)
+    made = push_reservation(half, reservation)
     return [_Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=made.messages()))]

@@ -12,6 +12,7 @@ from mesosctl.runtime.protocol.maintenance import Schedule, Window
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.resources import Resources
+from tests.unit.reservations import push_reservation
 from tests.unit.simulation.coordination import HOST as ZOOKEEPER
 
 if TYPE_CHECKING:
@@ -244,7 +245,7 @@ def _reserve(cluster: Cluster) -> None:
             operation = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(dynamic.messages()))
         else:
             info = Resource.ReservationInfo(type=Resource.ReservationInfo.Type.DYNAMIC, role="r")
-            wanted = Resources.parse("cpus:1;mem:64;disk:32").push_reservation(info)
+            wanted = push_reservation(Resources.parse("cpus:1;mem:64;disk:32"), info)
             operation = _Operation(
                 type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=wanted.messages())
             )

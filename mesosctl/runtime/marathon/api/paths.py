@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import NamedTuple
 
 from aiohttp import web
@@ -52,15 +52,6 @@ def route_of(request: web.Request) -> Route | None:
     return Route(f"{_method(request.method)} {match.route.resource.canonical}", match)
 
 
-def route_names(router: web.UrlDispatcher) -> Iterator[str]:
-    """The names of all routes, some of them repeatedly."""
-    for route in router.routes():
-        if below := _below(route):
-            yield from below.names()
-        elif route.resource:
-            yield f"{_method(route.method)} {route.resource.canonical}"
-
-
 class _Below:
     def __init__(self, path: str, patterns: Sequence[tuple[str, Handlers]], first: str, exists: Exists | None) -> None:
         self._exists = exists
@@ -82,9 +73,6 @@ class _Below:
         if match is None or method not in handlers:
             return None
         return Route(self._name(method, match.re.pattern), {self._first: match[1]} if match.groups() else {})
-
-    def names(self) -> Iterator[str]:
-        return (self._name(method, pattern) for pattern, handlers in self._patterns for method in handlers)
 
     def _match(self, request: web.Request) -> tuple[re.Match[str] | None, Handlers]:
         """Decided once, so that a request is answered by the route that it was authorized for."""
