@@ -24,8 +24,8 @@ class UnknownFormatError(Exception):
 
     def __init__(self, place: str, marker: bytes) -> None:
         try:
-            found = msgspec.json.decode(marker, type=Marker)
-            named, release = f"format {found.format}", found.release
+            decoded = msgspec.json.decode(marker, type=Marker)
+            named, release = f"format {decoded.format}", decoded.release
         except msgspec.MsgspecError:
             named, release = f"an unknown format, marked {marker[:100]!r}", ""
         remedy = f"mesosctl {release}" if release else "the release of mesosctl that wrote it"

@@ -154,7 +154,7 @@ class Containers:
 
     def sandboxes(self) -> list[str]:
         """Return the sandboxes that are being written to, including those of nested containers."""
-        nested = (each.surroundings.directory for each in self.nested.running())
+        nested = (container.surroundings.directory for container in self.nested.running())
         return list(dict.fromkeys((*self.agent.registry.directories(), *nested)))
 
     async def _recover(self, adopted: list[ExecutorRecord]) -> None:
@@ -224,10 +224,10 @@ class Containers:
 
     def metrics(self) -> dict[str, float]:
         """Return the metrics of the containerizers and the fetcher, by the names that Mesos uses."""
-        found = self.fetcher.metrics()
+        metrics = self.fetcher.metrics()
         for containerizer in self._containerizers.values():
-            found |= containerizer.metrics()
-        return found
+            metrics |= containerizer.metrics()
+        return metrics
 
     def limitation(self, executor: ExecutorRecord) -> Ending | None:
         """Return the limit that a container exceeded, if it did."""
@@ -236,19 +236,22 @@ class Containers:
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
         """Read what containers use, by container id. `timestamp` is not set."""
-        found = {executor.container_id: ResourceStatistics(timestamp=0.0) for executor in executors}
+        statistics = {executor.container_id: ResourceStatistics(timestamp=0.0) for executor in executors}
         parts = (
             containerizer.usage([executor for executor in executors if self._of(executor) is containerizer])
             for containerizer in self._containerizers.values()
         )
         for part in await asyncio.gather(*parts):
-            found |= part
-        return found
+            statistics |= part
+        return statistics
 
     def _of(self, executor: ExecutorRecord) -> Containerizer | None:
         """Return the first containerizer of the flag that runs such containers."""
         container = executor.info.container
-        return next((each for each in self._containerizers.values() if each.supports(container)), None)
+        return next(
+            (containerizer for containerizer in self._containerizers.values() if containerizer.supports(container)),
+            None,
+        )
 
     async def _launch(self, framework: FrameworkInfo, executor: ExecutorRecord) -> None:
         container_id = executor.container_id
@@ -334,18 +337,19 @@ class Containers:
         self.agent.container_launched(container_id, pid)
 
     def _limited(self, container_id: str, ending: Ending) -> None:
-        if found := self.agent.registry.find_container(container_id):
+        if owners := self.agent.registry.find_container(container_id):
             log.info("Destroying container %s: %s", container_id, ending.message)
-            found[1].ending = ending
-            self.destroy(found[1])
+            _, executor = owners
+            executor.ending = ending
+            self.destroy(executor)
 
     def _exited(self, container_id: str, status: int) -> None:
         self._spawn(self._end(container_id, status))
 
     async def _end(self, container_id: str, status: int) -> None:
         self.nested.forget_within(container_id)
-        if found := self.agent.registry.find_container(container_id):
-            executor = found[1]
+        if owners := self.agent.registry.find_container(container_id):
+            _, executor = owners
             executor.ending = executor.ending or self.limitation(executor)
             await self._clean_up(executor)
             mark_ended(executor.directory)

@@ -87,7 +87,9 @@ class ImagePruner:
             yield
             image = await self._engine.image(name) if self._retention else None
             if image and (pulled := self._record.images.get(image["Id"])):
-                asked = {each for each, id in self._record.frameworks.items() if FrameworkID(id) == framework_id}
+                asked = {
+                    framework for framework, id in self._record.frameworks.items() if FrameworkID(id) == framework_id
+                }
                 pulled.used_at = self._now()
                 if name not in pulled.names or not asked <= pulled.frameworks:
                     pulled.names.add(name)
@@ -112,7 +114,7 @@ class ImagePruner:
         if id not in before:
             records[id] = records.get(id) or PulledImage(self._now(), self._now())
         if id in records:
-            others = {tag for each, tags in before.items() for tag in tags - _pulled_tags(records.get(each))}
+            others = {tag for image_id, tags in before.items() for tag in tags - _pulled_tags(records.get(image_id))}
             records[id].tags |= _tags(image) - others
             records[id].pulled_at = self._now()
 

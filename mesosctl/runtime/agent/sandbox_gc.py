@@ -74,11 +74,11 @@ def empty_abandoned(work_dir: str) -> None:
         if shutil.disk_usage(work_dir).free >= ENOUGH:
             return
         log.warning("The disk is full: emptying the sandbox %s", path)
-        for each in path.iterdir():
-            if each.is_dir() and not each.is_symlink():
-                shutil.rmtree(each, ignore_errors=True)
+        for entry in path.iterdir():
+            if entry.is_dir() and not entry.is_symlink():
+                shutil.rmtree(entry, ignore_errors=True)
             else:
-                each.unlink()
+                entry.unlink()
 
 
 def allowed_age(delay: float, headroom: float, used: float) -> float:
@@ -130,10 +130,12 @@ class SandboxGc:
         usage = shutil.disk_usage(self._work_dir)
         self._allowed_age = allowed_age(self._delay, self._headroom, usage.used / usage.total)
         sandboxes = await asyncio.to_thread(self._changed)
-        ended = {each: at for each, at in sandboxes.items() if not self._registry.find_container(each.container_id)}
+        ended = {
+            sandbox: at for sandbox, at in sandboxes.items() if not self._registry.find_container(sandbox.container_id)
+        }
         self._pending = len(ended)
         oldest_kept = self._clock.now() - self._allowed_age
-        for sandbox in (each for each, at in ended.items() if at <= oldest_kept or each.is_of_probe):
+        for sandbox in (candidate for candidate, at in ended.items() if at <= oldest_kept or candidate.is_of_probe):
             if _holds_mount(sandbox.path):
                 log.warning("Keeping %s: something is mounted in it", sandbox.path)
                 self._failed += 1

@@ -118,9 +118,9 @@ class Trash:
     def disposable(self) -> list[Entry]:
         """Return the entries that take up space, and of which it is certain that their volume is destroyed."""
         return [
-            each
-            for each in self.entries(EntryState.MOVING, EntryState.KEPT)
-            if each.state is EntryState.KEPT or each.is_stuck
+            entry
+            for entry in self.entries(EntryState.MOVING, EntryState.KEPT)
+            if entry.state is EntryState.KEPT or entry.is_stuck
         ]
 
     def announce(self, volume: Resource, retention: float) -> Entry:

@@ -133,7 +133,7 @@ async def containers(agent: Agent, usage: Usage, permit: Permit) -> Later[Measur
             "status": {"container_id": {"value": executor.container_id}, "executor_pid": executor.pid},
         }
 
-    executors = [each for each in running(agent) if sees_container(agent, permit, each)]
+    executors = [executor for executor in running(agent) if sees_container(agent, permit, executor)]
     return Later(view, zip(executors, await statistics(executors, usage), strict=True))
 
 

@@ -136,7 +136,11 @@ class VolumeKeeper:
 
     def _by_identity(self, resources: Iterable[Resource]) -> dict[tuple[Path, str], Resource]:
         """The directory alone does not identify a volume: all volumes of a MOUNT disk have the same."""
-        return {(volume_path(self.work_dir, each), persistence_id(each)): each for each in resources if is_volume(each)}
+        return {
+            (volume_path(self.work_dir, volume), persistence_id(volume)): volume
+            for volume in resources
+            if is_volume(volume)
+        }
 
     def _note_creation(self, new: Iterable[tuple[Path, str]], live: Iterable[tuple[Path, str]]) -> None:
         times = self.created | {str(path): self._now() for path, _ in new}

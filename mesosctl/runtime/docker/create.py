@@ -96,9 +96,9 @@ def docker_info(container: ContainerInfo) -> ContainerInfo.DockerInfo:
     else:
         network = _Network.USER
     mappings = tuple(
-        ContainerInfo.DockerInfo.PortMapping(each.host_port, each.container_port, each.protocol)
+        ContainerInfo.DockerInfo.PortMapping(mapping.host_port, mapping.container_port, mapping.protocol)
         for info in container.network_infos
-        for each in info.port_mappings
+        for mapping in info.port_mappings
     )
     return ContainerInfo.DockerInfo(image.name, network, mappings, force_pull_image=not container.mesos.image.cached)
 
@@ -325,7 +325,10 @@ def _network(
     if docker.port_mappings and docker.network not in (_Network.BRIDGE, _Network.USER):
         raise RequestError("Port mappings are only supported for bridge and user-defined networks")
     offered = [
-        part for each in resources if each.name == "ports" and each.ranges is not None for part in each.ranges.range
+        part
+        for resource in resources
+        if resource.name == "ports" and resource.ranges is not None
+        for part in resource.ranges.range
     ]
     for mapping in docker.port_mappings:
         if not any(part.begin <= mapping.host_port <= part.end for part in offered):

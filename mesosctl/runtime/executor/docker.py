@@ -45,7 +45,9 @@ class DockerProcess:
         """Start the container. Raises ValueError if it is not possible as requested. The executor is called with the
         result."""
         variables = task.command.environment.variables if task.command and task.command.environment else ()
-        self._spawn(self._run(task_request(self._place, task), {each.name for each in variables if each.secret}))
+        self._spawn(
+            self._run(task_request(self._place, task), {variable.name for variable in variables if variable.secret})
+        )
 
     def signal(self, number: int) -> None:
         self._spawn(self._signal(number))

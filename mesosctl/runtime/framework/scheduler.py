@@ -308,14 +308,14 @@ class Scheduler:
         master, call = self._address(leader), self._session.connecting()
         async with aclosing(self._connection.subscribe(master, call, is_elected=_is_elected(leader))) as events:
             async for event in events:
-                found = self._session.received(event)
+                outcome = self._session.received(event)
                 if event.subscribed:
                     log.info("Subscribed to %s as %s", master, event.subscribed.framework_id.value)
                     self._backoff.reset()
                 if event.error:
                     raise AbortedError(event.error.message)
-                if found:
-                    self._tell(found)
+                if outcome:
+                    self._tell(outcome)
 
     async def _call(self, call: Call) -> None:
         await self.call(call)

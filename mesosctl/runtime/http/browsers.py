@@ -174,7 +174,7 @@ class BrowserCheck:
         try:
             ipaddress.ip_address(host)
         except ValueError:
-            return any(each.host == host for each in known)
+            return any(origin.host == host for origin in known)
         return True
 
     def _is_harmless(self, request: web.Request, known: frozenset[WebOrigin]) -> bool:
@@ -192,7 +192,7 @@ class BrowserCheck:
         if site == "same-origin":
             return True  # even if a proxy has changed Host
         forwarded = ",".join(headers.getall(FORWARDED_HOST, [])).split(",")
-        return place(source) in {*known, *(place(each) for each in (headers.get(hdrs.HOST, ""), *forwarded) if each)}
+        return place(source) in {*known, *(place(host) for host in (headers.get(hdrs.HOST, ""), *forwarded) if host)}
 
     async def _looked_up(self, request: web.Request) -> str:
         """Return the name in DNS of the address at which the browser has reached this server, "" if it has none."""

@@ -101,7 +101,7 @@ class Logins:
 
     async def _matching_hash(self, login: LoginEntry, password: str, address: str) -> str | None:
         given = password.encode(errors="surrogateescape")
-        if any(hmac.compare_digest(given, each.encode()) for each in self.passwords.get(login.name, ())):
+        if any(hmac.compare_digest(given, secret.encode()) for secret in self.passwords.get(login.name, ())):
             return _CLEAR_TEXT
         slow: dict[str, bytes] = {}
         for hashed in login.hashes:
@@ -123,7 +123,8 @@ class Logins:
 
     def _remember(self, key: bytes, matches: bool) -> None:
         if len(self._results) >= _REMEMBERED:
-            self._results = dict([each for each in self._results.items() if each[1]][-_REMEMBERED // 2 :])
+            accepted = [known for known, has_matched in self._results.items() if has_matched]
+            self._results = dict.fromkeys(accepted[-_REMEMBERED // 2 :], True)
         self._results[key] = matches
 
     def _is_current(self, login: LoginEntry, proof: str) -> bool:

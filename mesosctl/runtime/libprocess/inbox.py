@@ -155,7 +155,7 @@ class Inbox(asyncio.Protocol):
             head = yield from self._until(b"\r\n\r\n", MAX_HEAD_BYTES)
             line, *lines = head.decode("latin-1").split("\r\n")
             headers = {
-                name.strip().lower(): value.strip() for name, _, value in (each.partition(":") for each in lines)
+                name.strip().lower(): value.strip() for name, _, value in (header.partition(":") for header in lines)
             }
             if not _FIRST_LINE.match(line.encode("latin-1") + b"\n"):
                 raise MessageError(f"'{line[:200]}' is not a message")
@@ -195,24 +195,24 @@ class Inbox(asyncio.Protocol):
         self._transport.write(_ACCEPTED)
 
     def _chunks(self) -> Generator[None, None, bytes]:
-        found = bytearray()
+        body = bytearray()
         while size := _size((yield from self._until(b"\r\n", _MAX_LINE_BYTES)).decode("latin-1").partition(";")[0], 16):
-            if len(found) + size > MAX_BODY_BYTES:
-                raise _too_large(len(found) + size)
-            found += yield from self._exactly(size)
+            if len(body) + size > MAX_BODY_BYTES:
+                raise _too_large(len(body) + size)
+            body += yield from self._exactly(size)
             yield from self._until(b"\r\n", 2)
         while (yield from self._until(b"\r\n", _MAX_LINE_BYTES)):
             pass  # trailers
-        return bytes(found)
+        return bytes(body)
 
     def _until(self, end: bytes, limit: int) -> Generator[None, None, bytes]:
         """Remove and return everything before `end`, and remove `end`."""
-        while (found := self._buffer.find(end, 0, limit + len(end))) < 0:
+        while (position := self._buffer.find(end, 0, limit + len(end))) < 0:
             if len(self._buffer) >= limit + len(end):
                 raise MessageError("a message that cannot be read")
             yield
-        taken = bytes(self._buffer[:found])
-        del self._buffer[: found + len(end)]
+        taken = bytes(self._buffer[:position])
+        del self._buffer[: position + len(end)]
         return taken
 
     def _exactly(self, size: int) -> Generator[None, None, bytes]:

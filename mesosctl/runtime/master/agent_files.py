@@ -63,8 +63,8 @@ def agent_file_routes(server: Server, tls: Client | None, *, delegates: bool) ->
     async def unreachable(request: web.Request) -> web.Response:
         return web.json_response(
             [
-                {"id": each.agent.id, "hostname": each.agent.info.hostname, "since": each.since.nanoseconds / 1e9}
-                for each in state.unreachable.values()
+                {"id": record.agent.id, "hostname": record.agent.info.hostname, "since": record.since.nanoseconds / 1e9}
+                for record in state.unreachable.values()
             ]
         )
 

@@ -69,7 +69,7 @@ class AgentReconciler:
         return self._frameworks.recover(info)
 
     def _compare_tasks(self, agent: RegisteredAgent, reported: Sequence[agent_protocol.RunningTask]) -> None:
-        there = {(each.framework_id.value, each.task.task_id.value): each for each in reported}
+        there = {(report.framework_id.value, report.task.task_id.value): report for report in reported}
         for key, task in [*agent.tasks.items()]:
             if key not in there:
                 self._missing(self._state.frameworks[task.framework_id], task)
@@ -80,7 +80,7 @@ class AgentReconciler:
             if framework is not None and key not in agent.tasks and not _is_over(agent, running.status):
                 self._bring(framework, agent, running)
         for framework in self._state.frameworks.values():
-            for task in [each for each in framework.unreachable.values() if each.agent_id == agent.id]:
+            for task in [task for task in framework.unreachable.values() if task.agent_id == agent.id]:
                 self._not_brought(framework, task)
 
     def _missing(self, framework: Framework, task: MasterTask) -> None:
@@ -142,8 +142,8 @@ class AgentReconciler:
         for info in message.over:
             self._frameworks.recover_completed(info)
         tasks: dict[str, list[MasterTask]] = {}
-        for each in message.tasks:
-            tasks.setdefault(each.framework_id.value, []).append(_ended(agent, each))
+        for report in message.tasks:
+            tasks.setdefault(report.framework_id.value, []).append(_ended(agent, report))
         for framework_id, ended in tasks.items():
             if framework := self._state.frameworks.get(framework_id) or self._state.completed.get(framework_id):
                 framework.remember(ended)

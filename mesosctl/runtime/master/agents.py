@@ -246,7 +246,7 @@ class Agents:
         self._state.recovered.pop(agent_id, None)
         self._state.unreachable.pop(agent_id, None)
         for framework in self._state.frameworks.values():
-            for task in [each for each in framework.unreachable.values() if each.agent_id == agent_id]:
+            for task in [task for task in framework.unreachable.values() if task.agent_id == agent_id]:
                 reason = _Reason.REASON_AGENT_REMOVED_BY_OPERATOR
                 status = self._state.status(
                     framework, task.id, agent_id, TaskState.TASK_GONE_BY_OPERATOR, reason, cause

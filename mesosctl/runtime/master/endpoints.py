@@ -122,9 +122,13 @@ def _slaves(state: State, query: Mapping[str, str], permit: Permit) -> object:
 def _frameworks(state: State, query: Mapping[str, str], permit: Permit) -> object:
     wanted = query.get("framework_id")
     return {
-        "frameworks": [framework_view(each, Later) for each in state.frameworks.values() if wanted in (None, each.id)],
+        "frameworks": [
+            framework_view(framework, Later)
+            for framework in state.frameworks.values()
+            if wanted in (None, framework.id)
+        ],
         "completed_frameworks": [
-            framework_view(each, Later) for each in state.completed.values() if wanted in (None, each.id)
+            framework_view(framework, Later) for framework in state.completed.values() if wanted in (None, framework.id)
         ],
         "unregistered_frameworks": [],
     }
@@ -149,7 +153,9 @@ async def _tasks(state: State, query: Mapping[str, str], permit: Permit) -> obje
 def _search(state: State, text: str) -> Callable[[MasterTask], bool]:
     """Whether a task's id, name, state, host or framework has `text` in it. For the master's page."""
     hosts = {agent.id: agent.info.hostname for agent in state.agents.values()}
-    frameworks = {each.id: each.info.name for each in (*state.completed.values(), *state.frameworks.values())}
+    frameworks = {
+        framework.id: framework.info.name for framework in (*state.completed.values(), *state.frameworks.values())
+    }
 
     def matches(task: MasterTask) -> bool:
         parts = (task.id, task.info.name, task.state.value, hosts.get(task.agent_id), frameworks.get(task.framework_id))

@@ -168,7 +168,7 @@ class Framework:
         return (self.info.role or "*",)
 
     def can(self, capability: Capability) -> bool:
-        return any(each.type is capability for each in self.info.capabilities)
+        return any(own.type is capability for own in self.info.capabilities)
 
     @property
     def form(self) -> Form:
@@ -183,7 +183,7 @@ class Framework:
     def remember(self, tasks: Iterable[MasterTask]) -> None:
         """Add tasks that ended before this master led. Only the newest completed tasks are kept."""
         known = {(task.agent_id, task.id) for task in self.completed}
-        new = [each for each in tasks if each.id not in self.tasks and (each.agent_id, each.id) not in known]
+        new = [task for task in tasks if task.id not in self.tasks and (task.agent_id, task.id) not in known]
         if new:
             self.completed = deque(sorted([*self.completed, *new], key=_last_told), maxlen=self.max_completed)
 

@@ -121,7 +121,7 @@ class NameFeed(MarathonFollower):
             if app is None:
                 apps.pop(id, None)
                 continue
-            in_use = {each.task for vip in known.apps.get(id, NamedApp()).vips for each in vip.upstreams}
+            in_use = {upstream.task for vip in known.apps.get(id, NamedApp()).vips for upstream in vip.upstreams}
             vips = tuple(_replace(vip, upstreams=tuple(usable(vip.upstreams, in_use))) for vip in app.vips)
             apps[id] = _replace(app, vips=vips)
         known.apps, self.trouble = apps, ""

@@ -237,14 +237,21 @@ def command_line(command: CommandInfo) -> tuple[str, list[str]]:
 
 def role_environment(task: TaskInfo) -> dict[str, str]:
     """Return the variable with the role that the task's resources are allocated to."""
-    role = next((each.allocation_info.role for each in task.resources if each.allocation_info), None)
+    role = next((resource.allocation_info.role for resource in task.resources if resource.allocation_info), None)
     return {"MESOS_ALLOCATION_ROLE": role} if role else {}
 
 
 def with_environment(base: Mapping[str, str], environment: Environment | None) -> dict[str, str]:
     """Return `base` with the variables of a message, including secret ones. Raises ValueError."""
     variables = environment.variables if environment else ()
-    return {**base, **{each.name: variable_value(each) for each in variables if each.value is not None or each.secret}}
+    return {
+        **base,
+        **{
+            variable.name: variable_value(variable)
+            for variable in variables
+            if variable.value is not None or variable.secret
+        },
+    }
 
 
 def variable_value(variable: Environment.Variable) -> str:

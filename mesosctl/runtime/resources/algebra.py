@@ -182,12 +182,12 @@ class Resources:
         return self.quantities().get(name, 0) / 1000
 
     def ranges(self, name: str) -> Ranges:
-        found = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Ranges))
-        return sum(found, Ranges())
+        parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Ranges))
+        return sum(parts, Ranges())
 
     def set(self, name: str) -> Items:
-        found = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Items))
-        return sum(found, Items())
+        parts = (amount for kind, amount in self._amounts.items() if kind.name == name and isinstance(amount, Items))
+        return sum(parts, Items())
 
     def names(self) -> tuple[str, ...]:
         return tuple(dict.fromkeys(kind.name for kind in self._amounts))

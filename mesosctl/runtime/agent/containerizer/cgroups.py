@@ -32,7 +32,7 @@ class Hierarchy:
 
 def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
     """Return the usable controllers of hierarchies mounted at or below a path. `mountinfo`: see proc(5)."""
-    found: dict[str, Hierarchy] = {}
+    by_controller: dict[str, Hierarchy] = {}
     for line in mountinfo.splitlines():
         fields, _, rest = line.partition(" - ")
         path = Path(fields.split()[4])
@@ -41,12 +41,12 @@ def hierarchies(mountinfo: str, below: str) -> dict[str, Hierarchy]:
             continue
         if kind == "cgroup":
             for controller in options.split(","):
-                found.setdefault(controller, Hierarchy(path, 1))
+                by_controller.setdefault(controller, Hierarchy(path, 1))
         elif kind == "cgroup2":
             with suppress(OSError):
                 for controller in path.joinpath("cgroup.controllers").read_text().split():
-                    found.setdefault(controller, Hierarchy(path, 2))
-    return found
+                    by_controller.setdefault(controller, Hierarchy(path, 2))
+    return by_controller
 
 
 def host_hierarchies(below: str) -> dict[str, Hierarchy]:

@@ -257,10 +257,10 @@ class DockerContainerizer:
     async def _end(self, name: str) -> None:
         """Kill a container, even if its executor was killed just before it started the container."""
         for _ in range(_CLEAN_UP_TRIES):
-            found = await self._engine.inspect(name)
-            if found is None or found["State"]["Status"] in ("exited", "dead"):
+            inspection = await self._engine.inspect(name)
+            if inspection is None or inspection["State"]["Status"] in ("exited", "dead"):
                 return
-            if found["State"]["Status"] == "created":
+            if inspection["State"]["Status"] == "created":
                 await self._engine.remove(name)
             else:
                 await self._engine.kill(name, "SIGKILL")
@@ -270,23 +270,23 @@ class DockerContainerizer:
         return None  # its executor reports it
 
     async def usage(self, executors: Sequence[ExecutorRecord]) -> dict[str, ResourceStatistics]:
-        found = await asyncio.gather(*map(self._usage, executors))
-        return {executor.container_id: used for executor, used in zip(executors, found, strict=True)}
+        usages = await asyncio.gather(*map(self._usage, executors))
+        return {executor.container_id: used for executor, used in zip(executors, usages, strict=True)}
 
     async def _usage(self, executor: ExecutorRecord) -> ResourceStatistics:
-        found = None
+        stats = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
-                found = await self._engine.stats(f"{NAME_PREFIX}{executor.container_id}")
+                stats = await self._engine.stats(f"{NAME_PREFIX}{executor.container_id}")
         statistics = ResourceStatistics(timestamp=0.0)
-        if not found or "usage" not in found.get("memory_stats", {}):
+        if not stats or "usage" not in stats.get("memory_stats", {}):
             return statistics
-        memory, cpu = found["memory_stats"], found["cpu_stats"]["cpu_usage"]
-        throttling = found["cpu_stats"].get("throttling_data", {})
+        memory, cpu = stats["memory_stats"], stats["cpu_stats"]["cpu_usage"]
+        throttling = stats["cpu_stats"].get("throttling_data", {})
         details = memory.get("stats", {})
         return msgspec.structs.replace(
             statistics,
-            processes=found.get("pids_stats", {}).get("current"),
+            processes=stats.get("pids_stats", {}).get("current"),
             cpus_user_time_secs=cpu["usage_in_usermode"] / 1e9,
             cpus_system_time_secs=cpu["usage_in_kernelmode"] / 1e9,
             cpus_nr_periods=throttling.get("periods"),
@@ -303,11 +303,11 @@ class DockerContainerizer:
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         container_ids = {executor.container_id for executor in executors}
         try:
-            found = await self._engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
-            for each in found:
-                name = each["Names"][0].lstrip("/")
+            containers = await self._engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
+            for container in containers:
+                name = container["Names"][0].lstrip("/")
                 if name.removeprefix(NAME_PREFIX) not in container_ids:
-                    await self._recover_orphan(name, running=each["State"] == "running")
+                    await self._recover_orphan(name, running=container["State"] == "running")
         except EngineError as error:
             log.warning("Docker tasks will fail until the engine responds: %s", error)
 

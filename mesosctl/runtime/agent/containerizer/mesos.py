@@ -119,14 +119,14 @@ class MesosContainerizer:
         of_processes: dict[int, ResourceStatistics] = {}
         with suppress(OSError):
             of_processes = usages_of_processes(pids.values())
-        found = {}
+        statistics = {}
         for container_id, pid in pids.items():
             fields: dict[str, Any] = {}
             for isolator in self._isolators:
                 with suppress(OSError):
                     fields |= isolator.usage(container_id)
-            found[container_id] = replace(of_processes.get(pid, ResourceStatistics(timestamp=0.0)), **fields)
-        return found
+            statistics[container_id] = replace(of_processes.get(pid, ResourceStatistics(timestamp=0.0)), **fields)
+        return statistics
 
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         for executor in executors:

@@ -102,16 +102,16 @@ class ExecutorDrivers:
             return False
         return True
 
-    async def _handle(self, message: Incoming, found: WireMessage) -> None:
+    async def _handle(self, message: Incoming, decoded: WireMessage) -> None:
         types = Call.Type
-        match found:
+        match decoded:
             case messages.RegisterExecutorMessage():
-                call = Call(found.executor_id, found.framework_id, types.SUBSCRIBE, subscribe=Call.Subscribe())
+                call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=Call.Subscribe())
                 await self._subscribe(message, call, again=False)
             case messages.ReregisterExecutorMessage():
-                updates = tuple(Call.Update(_status(each)) for each in found.updates)
-                subscribe = Call.Subscribe(found.tasks, updates)
-                call = Call(found.executor_id, found.framework_id, types.SUBSCRIBE, subscribe=subscribe)
+                updates = tuple(Call.Update(_status(update)) for update in decoded.updates)
+                subscribe = Call.Subscribe(decoded.tasks, updates)
+                call = Call(decoded.executor_id, decoded.framework_id, types.SUBSCRIBE, subscribe=subscribe)
                 await self._subscribe(message, call, again=True)
             case messages.StatusUpdateMessage(update=update):
                 if update.executor_id is None:
@@ -119,8 +119,8 @@ class ExecutorDrivers:
                 changed = Call.Update(_status(update))
                 self._perform(message, Call(update.executor_id, update.framework_id, types.UPDATE, update=changed))
             case messages.ExecutorToFrameworkMessage():
-                data = Call.Message(found.data)
-                self._perform(message, Call(found.executor_id, found.framework_id, types.MESSAGE, message=data))
+                data = Call.Message(decoded.data)
+                self._perform(message, Call(decoded.executor_id, decoded.framework_id, types.MESSAGE, message=data))
 
     async def _subscribe(self, message: Incoming, call: Call, *, again: bool) -> None:
         framework, executor = self._api.find(call)

@@ -118,10 +118,10 @@ def base_environment(sandbox: str, ip: str) -> dict[str, str]:
 
 def surroundings_of(agent: Agent, ip: str, container_id: str) -> Surroundings | None:
     """Return the surroundings in the container of an executor, or None if it is not running."""
-    found = agent.registry.find_container(container_id)
-    if found is None or found[1].state is ExecutorState.TERMINATED:
+    owners = agent.registry.find_container(container_id)
+    if owners is None or owners[1].state is ExecutorState.TERMINATED:
         return None
-    framework, executor = found
+    framework, executor = owners
     command = executor.info.command
     environment = with_environment(base_environment(executor.directory, ip), command.environment if command else None)
     return Surroundings(executor.directory, executor.user, environment, executor.pid, framework.info.checkpoint)
@@ -277,20 +277,20 @@ class NestedContainers:
         if not self.find(container_id).ended.done():
             raise RunningError("Nested container has not terminated yet")
         name = name_of(container_id)
-        for each in [name, *self._within(name)]:
-            self._forget(each)
+        for member in [name, *self._within(name)]:
+            self._forget(member)
 
     def destroy_within(self, name: str) -> None:
         """Kill the containers within another one."""
-        for each in self._within(name):
-            if not self._containers[each].ended.done():
-                self._destroy(self._containers[each])
+        for inner in self._within(name):
+            if not self._containers[inner].ended.done():
+                self._destroy(self._containers[inner])
 
     def forget_within(self, name: str) -> None:
         """Kill and forget the containers within an outermost container that has ended."""
         self.destroy_within(name)
-        for each in self._within(name):
-            self._forget(each)
+        for inner in self._within(name):
+            self._forget(inner)
 
     def _forget(self, name: str) -> None:
         del self._containers[name]
@@ -301,16 +301,16 @@ class NestedContainers:
         return [container for container in self._containers.values() if not container.ended.done()]
 
     def _within(self, name: str) -> list[str]:
-        return [each for each in self._containers if each.startswith(f"{name}.")]
+        return [other for other in self._containers if other.startswith(f"{name}.")]
 
     def _surroundings(self, container_id: ContainerID) -> Surroundings:
         container = self._containers.get(name_of(container_id))
         if container and not container.ended.done():
             return replace(container.surroundings, inside=container.pid)
-        found = self._executor(container_id.value) if container_id.parent is None else None
-        if found is None:
+        surroundings = self._executor(container_id.value) if container_id.parent is None else None
+        if surroundings is None:
             raise NotFoundError(container_id)
-        return found
+        return surroundings
 
     def _outermost(self, container_id: ContainerID) -> str:
         """Return the directory that holds a container's sandbox, and that no task can replace."""
@@ -445,7 +445,9 @@ class NestedContainers:
         In this order: until a process is reaped, no other session can have its id.
         """
         over, self._over = self._over, []
-        kill_all(*(each.pid for each in over if each.started is None or start_time(each.pid) in (None, each.started)))
+        kill_all(
+            *(first.pid for first in over if first.started is None or start_time(first.pid) in (None, first.started))
+        )
         for container in over:
             if container.started is None:
                 _, status = os.waitpid(container.pid, 0)

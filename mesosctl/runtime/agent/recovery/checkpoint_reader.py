@@ -144,10 +144,10 @@ def remedy(work_dir: str) -> str:
     )
 
 
-def restore(registry: TaskRegistry, found: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
+def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
     """Fill the task registry. Returns the executors that had not completed, as if all their containers still ran."""
     executors = []
-    for framework in found.frameworks:
+    for framework in recovered.frameworks:
         record = registry.framework(framework.info)
         for run in sorted(framework.runs, key=lambda run: run.changed):
             executor = _executor_record(run)
@@ -179,14 +179,14 @@ def _executor_record(run: RecoveredRun) -> ExecutorRecord:
     )
 
 
-def _add_task(executor: ExecutorRecord, found: RecoveredTask) -> None:
-    task = TaskRecord(found.info)
-    for status in found.statuses:
+def _add_task(executor: ExecutorRecord, recovered: RecoveredTask) -> None:
+    task = TaskRecord(recovered.info)
+    for status in recovered.statuses:
         task.add(status)
     last = task.status()
     if last.state not in TERMINAL:
         executor.launched[task.id] = task
-    elif last.uuid in found.acknowledged or executor.state is ExecutorState.TERMINATED:
+    elif last.uuid in recovered.acknowledged or executor.state is ExecutorState.TERMINATED:
         executor.completed.append(task)
     else:
         executor.terminated[task.id] = task
@@ -230,13 +230,13 @@ class _CheckpointReader:
             return None
 
     def frameworks(self, folder: Path) -> Iterator[RecoveredFramework]:
-        for each in _folders(folder / "frameworks"):
+        for framework_folder in _folders(folder / "frameworks"):
             try:
-                info = _decode(each / FRAMEWORK_INFO, FrameworkInfo)
+                info = _decode(framework_folder / FRAMEWORK_INFO, FrameworkInfo)
             except _UnreadableError as error:
                 self.complain(str(error))
                 continue
-            yield RecoveredFramework(info, list(self._runs(each)))
+            yield RecoveredFramework(info, list(self._runs(framework_folder)))
 
     def _runs(self, framework: Path) -> Iterator[RecoveredRun]:
         live: list[Path] = []
@@ -248,10 +248,10 @@ class _CheckpointReader:
                 else:
                     live.append(run)
         ended.sort(reverse=True)
-        for each in live:
-            yield from self._run(each, completed=False)
-        for _, each in ended[: self._completed]:
-            yield from self._run(each, completed=True)
+        for run_folder in live:
+            yield from self._run(run_folder, completed=False)
+        for _, run_folder in ended[: self._completed]:
+            yield from self._run(run_folder, completed=True)
 
     def _run(self, folder: Path, *, completed: bool) -> Iterator[RecoveredRun]:
         """Read one run. Yields nothing if it cannot be read."""
@@ -271,10 +271,10 @@ class _CheckpointReader:
             self.complain(str(error))
 
     def _tasks(self, folder: Path) -> Iterator[RecoveredTask]:
-        for each in _folders(folder / "tasks"):
+        for task_folder in _folders(folder / "tasks"):
             try:
-                task = RecoveredTask(_decode(each / TASK_INFO, TaskInfo))
-                for line in _lines(each / TASK_UPDATES):
+                task = RecoveredTask(_decode(task_folder / TASK_INFO, TaskInfo))
+                for line in _lines(task_folder / TASK_UPDATES):
                     match line:
                         case Update():
                             task.statuses.append(line.status)
@@ -288,7 +288,9 @@ class _CheckpointReader:
 def _folders(path: Path) -> list[Path]:
     try:
         with os.scandir(path) as entries:
-            return [path / name for name in sorted(each.name for each in entries if each.is_dir(follow_symlinks=False))]
+            return [
+                path / name for name in sorted(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
+            ]
     except (FileNotFoundError, NotADirectoryError):
         return []
 

@@ -39,7 +39,7 @@ def routes_below(
     does, GET goes to one that can answer 404.
     """
     handle = _Below(path, patterns, first, exists).handle
-    return [web.route(method, each, handle) for each in (path, path + "/{path:.*}") for method in _METHODS]
+    return [web.route(method, pattern, handle) for pattern in (path, path + "/{path:.*}") for method in _METHODS]
 
 
 def route_of(request: web.Request) -> Route | None:
@@ -80,7 +80,7 @@ class _Below:
             rest = absolute(request.match_info.get("path", ""))
             tried = ((re.fullmatch(pattern, rest, re.DOTALL), handlers) for pattern, handlers in self._patterns)
             matches = [(match, handlers) for match, handlers in tried if match]
-            request[_MATCH] = min(matches, key=lambda each: self._rank(request, *each), default=(None, {}))
+            request[_MATCH] = min(matches, key=lambda candidate: self._rank(request, *candidate), default=(None, {}))
         match, handlers = request[_MATCH]
         return match, handlers
 

@@ -39,11 +39,11 @@ class Tasks:
         if wants_text(request):
             return await table(marathon, [app for _, app in sorted(marathon.apps.items())])
         wanted = [*request.query.getall("status", []), *request.query.getall("status[]", [])]
-        conditions = frozenset[Condition]().union(*(_STATUSES.get(each, frozenset()) for each in wanted))
+        conditions = frozenset[Condition]().union(*(_STATUSES.get(status, frozenset()) for status in wanted))
 
         def view() -> object:
             marathon = self._context.marathon
-            instances = [each for each in tasks_of(marathon) if not wanted or each.condition in conditions]
+            instances = [instance for instance in tasks_of(marathon) if not wanted or instance.condition in conditions]
             return {"tasks": Later(partial(task_view, marathon), instances)}
 
         return await long_answer(self._context, request, view)
@@ -62,8 +62,8 @@ class Tasks:
                 raise InvalidJson(Violation(f"/ids({index})", "error.expected.jsstring"))
             if not _TASK_ID.fullmatch(id):
                 raise ApiError(400, f"Invalid task id {id}")
-        instances = list({each.id: each for each in map(marathon.instance_of, ids) if each}.values())
-        views = [task_view(marathon, each) for each in instances if each.task and each.agent]
+        instances = list({instance.id: instance for instance in map(marathon.instance_of, ids) if instance}.values())
+        views = [task_view(marathon, instance) for instance in instances if instance.task and instance.agent]
         deployment = TreeAdmission(self._context, request).kill(instances, scale=scale, wipe=wipe)
         await self._context.writer.flush()
         return deployed(request, deployment) if deployment else answer(request, {"tasks": views})
@@ -80,13 +80,13 @@ async def table(marathon: Marathon, apps: Iterable[App]) -> web.Response:
 
 def _lines(marathon: Marathon, app: App) -> str:
     name = app.id.strip("/").replace("/", "_")
-    running = [each for each in tasks_of(marathon, app.id) if each.condition is Condition.RUNNING]
+    running = [instance for instance in tasks_of(marathon, app.id) if instance.condition is Condition.RUNNING]
     if not app.service_ports:
-        hosts = "".join(f"{each.agent.host} " for each in running if each.agent)
+        hosts = "".join(f"{instance.agent.host} " for instance in running if instance.agent)
         return f"{name}\t \t{hosts}\n"
     lines = []
     for index, port in enumerate(app.service_ports):
-        ends = "".join(f"{end}\t" for each in running if (end := _end(each, index)))
+        ends = "".join(f"{end}\t" for instance in running if (end := _end(instance, index)))
         lines.append(f"{name}\t{port}\t{ends}\n")
     return "".join(lines)
 

@@ -208,14 +208,14 @@ class Launcher:
         """The queue as clients see it: one item for each waiting app."""
         waiting = self._instances.waiting()
         self._attempts.keep_only(waiting)
-        found = []
+        entries = []
         for app_id in waiting:
             app = self._next_app(app_id)
             first = self._instances.next_waiting(app_id)
             assert first is not None
             attempt = self._attempts.of(app_id, first.since)
-            found.append(attempt.item(app, self._instances.count_waiting(app_id), self._delayed_until(app)))
-        return found
+            entries.append(attempt.item(app, self._instances.count_waiting(app_id), self._delayed_until(app)))
+        return entries
 
     def delay(self, app: RunSpec) -> float:
         """Seconds until the backoff allows the next launch."""
@@ -484,7 +484,9 @@ class Launcher:
         def reserved(resources: Iterable[Resource]) -> list[Resource]:
             return reserve(resources, reservation.id, self._framework_id, self._options.role, principal)
 
-        allocations = tuple(each._replace(resources=tuple(reserved(each.resources))) for each in match.allocations)
+        allocations = tuple(
+            allocation._replace(resources=tuple(reserved(allocation.resources))) for allocation in match.allocations
+        )
         volumes = tuple(
             volume_on(disk, record, principal)
             for disk, record in zip(reserved(match.volumes), reservation.volumes, strict=True)
@@ -657,10 +659,10 @@ class LaunchAttempts:
 
     def of(self, app_id: str, since: float) -> LaunchAttempt:
         """That of an app, which begins to wait at `since` if it is new."""
-        found = self._attempts.get(app_id)
-        if found is None:
-            found = self._attempts[app_id] = LaunchAttempt(since)
-        return found
+        attempt = self._attempts.get(app_id)
+        if attempt is None:
+            attempt = self._attempts[app_id] = LaunchAttempt(since)
+        return attempt
 
     def last_used(self, app_id: str) -> float:
         attempt = self._attempts.get(app_id)

@@ -345,10 +345,10 @@ class Marathon:
         With `scale` their apps are scaled down instead, by a deployment. With `wipe` the instances are removed, along
         with their reservations. Raises as `update_root` does.
         """
-        found = {i.id: i for i in map(self.instance_of, ids) if i is not None}
+        instances = {i.id: i for i in map(self.instance_of, ids) if i is not None}
         if scale:
-            return self._scale_down(found, force, by)
-        for instance in found.values():
+            return self._scale_down(instances, force, by)
+        for instance in instances.values():
             if instance.agent:
                 message = f"instance on {instance.agent.host} {'wiped' if wipe else 'killed'} on request"
                 self.history.incident(instance, EventKind.KILLED, message, by=by)
@@ -493,9 +493,9 @@ class Marathon:
         self._apps = apps(root)
         self._specs = {**self._apps, **pods(root)}
 
-    def _scale_down(self, found: Mapping[str, Instance], force: bool, by: str | None) -> Deployment:
+    def _scale_down(self, instances: Mapping[str, Instance], force: bool, by: str | None) -> Deployment:
         by_app: dict[str, list[str]] = {}
-        for instance in found.values():
+        for instance in instances.values():
             if instance.goal is Goal.RUNNING:
                 by_app.setdefault(instance.app_id, []).append(instance.id)
 

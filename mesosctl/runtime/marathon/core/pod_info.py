@@ -131,8 +131,8 @@ def _variables(pod: Pod, container: PodContainer) -> dict[str, str | EnvSecret]:
 def _endpoint_variables(endpoint: PodEndpoint, host: int | None) -> dict[str, str]:
     """The variables for an endpoint, which all containers of the pod get."""
     name = re.sub(r"[^A-Z0-9_]", "_", endpoint.name.upper())
-    found = {"EP_HOST": host, "EP_CONTAINER": endpoint.containerPort or host, "ENDPOINT": host}
-    return {f"{prefix}_{name}": str(port) for prefix, port in found.items() if port is not None}
+    ports = {"EP_HOST": host, "EP_CONTAINER": endpoint.containerPort or host, "ENDPOINT": host}
+    return {f"{prefix}_{name}": str(port) for prefix, port in ports.items() if port is not None}
 
 
 def _command(container: PodContainer, variables: Environment, user: str | None) -> CommandInfo:
@@ -164,18 +164,18 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
         source = _Source(type=_Source.Type.SANDBOX_PATH, sandbox_path=parent)
         volumes.append(Volume(mode=mode, container_path=mount.mountPath, source=source))
     image = container.image
-    found = None
+    mesos_image = None
     if image is not None and image.kind == "DOCKER":
-        found = Image(type=Image.Type.DOCKER, docker=Image.Docker(image.id), cached=not image.forcePull)
+        mesos_image = Image(type=Image.Type.DOCKER, docker=Image.Docker(image.id), cached=not image.forcePull)
     elif image is not None:
         appc = Image.Appc(name=image.id, labels=labels_of(image.labels))
-        found = Image(type=Image.Type.APPC, appc=appc, cached=not image.forcePull)
+        mesos_image = Image(type=Image.Type.APPC, appc=appc, cached=not image.forcePull)
     return ContainerInfo(
         type=ContainerInfo.Type.MESOS,
         volumes=tuple(volumes),
-        mesos=ContainerInfo.MesosInfo(found) if found else None,
+        mesos=ContainerInfo.MesosInfo(mesos_image) if mesos_image else None,
         # Mesos takes limits only from tasks with cgroups of their own, and all tasks of a group must agree.
-        linux_info=LinuxInfo(share_cgroups=False) if any(each.resourceLimits for each in pod.containers) else None,
+        linux_info=LinuxInfo(share_cgroups=False) if any(member.resourceLimits for member in pod.containers) else None,
     )
 
 

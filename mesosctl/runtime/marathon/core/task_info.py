@@ -285,14 +285,14 @@ def _volumes(volumes: Sequence[AppVolume], secrets: SecretValues) -> Iterator[Vo
 
 def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
     """The app's ports; the container port if there is none on the host."""
-    found = []
+    discovered = []
     for asked, host in zip(app.ports, ports, strict=True):
         inside = asked.port if isinstance(asked, PortDefinition) else asked.containerPort
         scope = {}
         if app.network != "host":
             scope["network-scope"] = "container" if host is None else "host"
         for protocol in asked.protocol.split(","):
-            found.append(
+            discovered.append(
                 Port(
                     number=host if host is not None else inside,
                     name=asked.name,
@@ -301,7 +301,7 @@ def _discovery(app: App, ports: Sequence[int | None]) -> DiscoveryInfo:
                 )
             )
     return DiscoveryInfo(
-        visibility=DiscoveryInfo.Visibility.FRAMEWORK, name=hostname(app.id), ports=Ports(tuple(found))
+        visibility=DiscoveryInfo.Visibility.FRAMEWORK, name=hostname(app.id), ports=Ports(tuple(discovered))
     )
 
 

@@ -68,17 +68,17 @@ def after_status(run: Run, task: RunTask, status: TaskStatus, restart: Restart, 
 def with_run(state: JobState, run: Run) -> JobState:
     """The state with another version of an active run."""
     if run.finished_at is None:
-        return replace(state, active=tuple(run if each.id == run.id else each for each in state.active))
+        return replace(state, active=tuple(run if active.id == run.id else active for active in state.active))
     finished = [run, *state.finished]
-    dropped = [each for each in finished if each.succeeded == run.succeeded][KEPT_RUNS:]
-    state = replace(without_run(state, run), finished=tuple(each for each in finished if each not in dropped))
+    dropped = [other for other in finished if other.succeeded == run.succeeded][KEPT_RUNS:]
+    state = replace(without_run(state, run), finished=tuple(other for other in finished if other not in dropped))
     if run.succeeded:
         return replace(state, success_count=state.success_count + 1)
     return replace(state, failure_count=state.failure_count + 1)
 
 
 def without_run(state: JobState, run: Run) -> JobState:
-    return replace(state, active=tuple(each for each in state.active if each.id != run.id))
+    return replace(state, active=tuple(active for active in state.active if active.id != run.id))
 
 
 def is_unreachable(task: RunTask) -> bool:
@@ -97,4 +97,6 @@ def _exit_code(message: str) -> int | None:
     if exited := re.search(r"exited with status (\d{1,3})\b", message):
         return int(exited[1])
     words = message.removesuffix(" (core dumped)")
-    return next((128 + each for each in signal.Signals if words.endswith(f"signal {signal.strsignal(each)}")), None)
+    return next(
+        (128 + number for number in signal.Signals if words.endswith(f"signal {signal.strsignal(number)}")), None
+    )

@@ -239,12 +239,12 @@ class Allocator:
 
     def filters(self) -> Counter[str]:
         """Count the active filters of all frameworks by role."""
-        found = Counter[str]()
+        counts = Counter[str]()
         for framework in self._frameworks.values():
-            found.update(dict.fromkeys(framework.roles, 0))
+            counts.update(dict.fromkeys(framework.roles, 0))
             for role, count in framework.refusals(self._clock.monotonic()):
-                found[role] += count
-        return found
+                counts[role] += count
+        return counts
 
     def update_available(self, agent_id: str, conversions: Iterable[Conversion]) -> None:
         """Convert free resources of an agent for an operator.

@@ -140,15 +140,15 @@ def _problem_of_resources(resources: tuple[Resource, ...], whose: str, article: 
         resources_of(resources)
     except ResourcesError as error:
         return f"{whose} uses invalid resources: Invalid resources: {error}"
-    roles = {each.allocation_info.role if each.allocation_info else None for each in resources}
+    roles = {resource.allocation_info.role if resource.allocation_info else None for resource in resources}
     if len(roles) > 1:
         first, second, *_ = sorted(str(role) for role in roles)
         return (
             f"Invalid {article} resources: The resources have multiple allocation roles"
             f" ('{second}' and '{first}') but only one allocation role is allowed"
         )
-    revocable = {each.name for each in resources if each.revocable is not None}
-    for name in sorted(revocable & {each.name for each in resources if each.revocable is None}):
+    revocable = {resource.name for resource in resources if resource.revocable is not None}
+    for name in sorted(revocable & {resource.name for resource in resources if resource.revocable is None}):
         return (
             f"{whose} mixes revocable and non-revocable resources:"
             f" Cannot use both revocable and non-revocable '{name}' at the same time"
