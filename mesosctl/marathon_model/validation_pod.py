@@ -136,16 +136,20 @@ def _container(pod: Pod, container: PodContainer, path: str) -> Iterator[Violati
             yield Violation(f"{path}/image/pullConfig", LOGIN.message)
     for i, endpoint in enumerate(container.endpoints):
         yield from _endpoint(pod, endpoint, f"{path}/endpoints({i})")
-    volumes = {volume.name for volume in pod.volumes}
-    for i, mount in enumerate(container.volumeMounts):
-        if mount.name not in volumes:
-            yield Violation(f"{path}/volumeMounts({i})/name", f"there is no volume {mount.name} in the pod")
-        if not mount.mountPath:
-            yield Violation(f"{path}/volumeMounts({i})/mountPath", "must not be empty")
+    yield from _volume_mounts(pod, container, f"{path}/volumeMounts")
     if container.healthCheck is not None:
         yield from _health_check(container, container.healthCheck, f"{path}/healthCheck")
     if container.lifecycle is not None:
         yield from numbers(container.lifecycle, {"killGracePeriodSeconds": 0}, f"{path}/lifecycle")
+
+
+def _volume_mounts(pod: Pod, container: PodContainer, path: str) -> Iterator[Violation]:
+    volumes = {volume.name for volume in pod.volumes}
+    for i, mount in enumerate(container.volumeMounts):
+        if mount.name not in volumes:
+            yield Violation(f"{path}({i})/name", f"there is no volume {mount.name} in the pod")
+        if not mount.mountPath:
+            yield Violation(f"{path}({i})/mountPath", "must not be empty")
 
 
 def _endpoint(pod: Pod, endpoint: PodEndpoint, path: str) -> Iterator[Violation]:

@@ -190,14 +190,7 @@ def _apply(body: Json, name: str, value: str) -> None:
         place, key = _at(body, path)
         place[key] = read(value)
     elif name in _FILES:
-        place, key = _at(body, _FILES[name])
-        lines = [line for each in _read(value).splitlines() if (line := each.strip()) and not line.startswith("#")]
-        if name == "env-file":
-            place.setdefault(key, []).extend(lines)
-        else:
-            place.setdefault(key, {}).update(
-                (left, right) for left, _, right in (each.partition("=") for each in lines)
-            )
+        _apply_file(body, name, value)
     elif name == "tmpfs":
         target, _, options = value.partition(":")
         _at(body, "HostConfig.Tmpfs")[0].setdefault("Tmpfs", {})[target] = options
@@ -209,6 +202,18 @@ def _apply(body: Json, name: str, value: str) -> None:
         _attach(body, name, value)
     else:
         raise ValueError("this agent does not support it")
+
+
+def _apply_file(body: Json, name: str, path: str) -> None:
+    """A file has a `NAME=VALUE` on each line. The engine takes variables as such lines, and labels as a map."""
+    place, key = _at(body, _FILES[name])
+    stripped = (line.strip() for line in _read(path).splitlines())
+    lines = [line for line in stripped if line and not line.startswith("#")]
+    if name == "env-file":
+        place.setdefault(key, []).extend(lines)
+    else:
+        pairs = (line.partition("=") for line in lines)
+        place.setdefault(key, {}).update((label, value) for label, _, value in pairs)
 
 
 def _at(body: Json, path: str) -> tuple[Json, str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import os
+from collections.abc import Iterator
 from contextlib import suppress
 
 from mesosctl.runtime.agent.containerizer.base import Isolator
@@ -61,38 +62,52 @@ def isolators(flags: AgentFlags) -> list[Isolator]:
 
     Raises ValueError if the flag names one that does not exist or cannot work on this host.
     """
-    names: list[str] = []
-    for name in (part.strip() for part in flags.isolation.split(",")):
-        names += [each for each in _ALIASES.get(name, (name,)) if each and each not in names]
-    found: list[Isolator] = [
+    names = _isolator_names(flags.isolation)
+    return [
         RlimitsIsolator(),
         PrivilegesIsolator(flags.confines),
         NamesIsolator(),  # before the volumes, one of which may be /etc/resolv.conf
         VolumesIsolator(SecretFiles(flags.work_dir, flags.runtime_dir)),
         *_tracker(flags),
+        *_listed_isolators(names, flags),
+        *_implied_isolators(names, flags),
     ]
+
+
+def _isolator_names(flag: str) -> list[str]:
+    """The names in the flag, with aliases expanded."""
+    names: list[str] = []
+    for written in (part.strip() for part in flag.split(",")):
+        names += [name for name in _ALIASES.get(written, (written,)) if name and name not in names]
+    return names
+
+
+def _listed_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
     for name in names:
         if name.startswith("cgroups/") and name not in IGNORED_ISOLATORS:
-            found.append(_cgroup_isolator(name, flags))
+            yield _cgroup_isolator(name, flags)
         elif name == "namespaces/pid":
             if may_unshare():
-                found.append(PidNamespaceIsolator())
+                yield PidNamespaceIsolator()
             else:
                 log.warning("Containers share the host's process ids: creating namespaces is not permitted here")
         elif name == "disk/du":
-            found.append(DiskIsolator(flags.container_disk_watch_interval, enforce=flags.enforce_container_disk_quota))
+            yield DiskIsolator(flags.container_disk_watch_interval, enforce=flags.enforce_container_disk_quota)
         elif name not in _ALWAYS and name not in IGNORED_ISOLATORS:
             raise ValueError(f"Unknown or unsupported isolator '{name}'")
+
+
+def _implied_isolators(names: list[str], flags: AgentFlags) -> Iterator[Isolator]:
+    """Those that other flags ask for. Unlike a listed one, the agent starts without them if they cannot work."""
     for name, is_wanted, limited in (
         ("cgroups/mem", flags.enforce_container_mem, "memory"),
         ("cgroups/pids", flags.task_process_limit, "number of processes"),
     ):
         if is_wanted and name not in names:
             try:
-                found.append(_cgroup_isolator(name, flags))
+                yield _cgroup_isolator(name, flags)
             except ValueError as error:
                 log.warning("The %s of tasks outside Docker is not limited: %s", limited, error)
-    return found
 
 
 def _tracker(flags: AgentFlags) -> list[Isolator]:

@@ -52,11 +52,14 @@ class Crashes:
         """Count a crash, unless the present tasks have been counted already."""
         task = task or instance.task
         last = self._series.get(instance.id)
-        if task is None or instance.agent is None or (last and any(last.task.task_id == t.id for t in instance.tasks)):
+        if task is None or instance.agent is None:
             return
+        if last and any(last.task.task_id == present.id for present in instance.tasks):
+            return
+
         lasted, configuration = self._instances.age(task), config_version(instance.app)
         if last and (lasted >= STABLE_SECONDS or last.configuration != configuration):
-            last = None
+            last = None  # a new series begins
         exited = _EXIT_STATUS.search(message) if kind is CrashKind.EXITED else None
         series = self._series[instance.id] = CrashSeries(
             crashes=last.crashes + 1 if last else 1,
