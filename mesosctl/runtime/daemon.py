@@ -15,7 +15,7 @@ from typing import Any, Generic, NoReturn, TypeVar
 import msgspec
 
 from mesosctl.runtime.flags.base import FlagError, Flags, load, usage
-from mesosctl.runtime.url_credentials import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_credentials
 
 F = TypeVar("F", bound=Flags)
 
@@ -104,7 +104,7 @@ class PrintableFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         text = super().format(record)
         if record.name != "access":  # its JSON holds no URL of ours, and must stay whole
-            text = without_url_secrets(text)
+            text = without_url_credentials(text)
         # A traceback keeps its lines, indented.
         return "\n  ".join(_CONTROL.sub(_escaped, line) for line in (text.split("\n") if record.exc_info else [text]))
 

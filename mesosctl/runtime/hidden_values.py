@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from mesosctl.runtime.url_credentials import HIDDEN, without_url_secrets
+from mesosctl.runtime.url_credentials import HIDDEN, without_url_credentials
 
 
 class ValueKind(Enum):
@@ -24,4 +24,4 @@ def visible(kind: ValueKind, value: str) -> str:
     """Return what is shown in place of a value."""
     if kind is not ValueKind.TEXT:
         return HIDDEN
-    return without_url_secrets(value) if "://" in value else value
+    return without_url_credentials(value) if "://" in value else value

@@ -28,7 +28,7 @@ from mesosctl.runtime.process.spawn import SpawnRequest
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.sandbox_files import open_in_sandbox
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_credentials import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_credentials
 
 log = logging.getLogger(__name__)
 
@@ -124,7 +124,9 @@ class Fetcher:
         try:
             entry = self._new_entry(uri, to.user)
         except (OSError, LookupError, FetchError) as error:
-            log.warning("Cannot keep '%s' in the fetcher's cache: %s", without_url_secrets(without_login(uri)), error)
+            log.warning(
+                "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
+            )
             return None
         self._entries[key] = entry
         try:
@@ -133,7 +135,9 @@ class Fetcher:
             entry.size = entry.path.stat().st_size
             entry.ready.set_result(True)
         except (LaunchError, OSError) as error:
-            log.warning("Cannot keep '%s' in the fetcher's cache: %s", without_url_secrets(without_login(uri)), error)
+            log.warning(
+                "Cannot keep '%s' in the fetcher's cache: %s", without_url_credentials(without_login(uri)), error
+            )
         finally:
             if not entry.ready.done():
                 entry.ready.set_result(False)

@@ -16,7 +16,7 @@ from mesosctl.runtime.fetcher.plan import PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.tree import SandboxTree
 from mesosctl.runtime.process.user import become
 from mesosctl.runtime.secret_values import without_login
-from mesosctl.runtime.url_credentials import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_credentials
 
 _LOADED_LATE = ("bz2", "encodings.ascii", "encodings.cp437", "encodings.idna", "ftplib", "mimetypes")
 """Modules that others import when they need them. By then the process may have a user who cannot read them."""
@@ -50,7 +50,7 @@ def _fetch(item: Item, plan: Plan, tree: SandboxTree) -> None:
 
 
 def _say(text: str) -> None:
-    sys.stderr.write(f"{without_url_secrets(text)}\n")
+    sys.stderr.write(f"{without_url_credentials(text)}\n")
     sys.stderr.flush()
 
 

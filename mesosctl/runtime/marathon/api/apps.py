@@ -35,7 +35,7 @@ from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.selectors import selector
 from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, app_view, embeds
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.runtime.url_credentials import without_url_secrets
+from mesosctl.runtime.url_credentials import without_url_credentials
 
 PATH = "/v2/apps"
 _ALL = "*"
@@ -71,7 +71,7 @@ class Apps:
         def view() -> object:
             found = [app for _, app in sorted(self._context.marathon.apps.items())]
             if cmd := request.query.get("cmd"):
-                found = [app for app in found if app.cmd and cmd.lower() in without_url_secrets(app.cmd).lower()]
+                found = [app for app in found if app.cmd and cmd.lower() in without_url_credentials(app.cmd).lower()]
             if id := request.query.get("id"):
                 found = [app for app in found if id.lower() in app.id]
             if label := request.query.get("label"):
