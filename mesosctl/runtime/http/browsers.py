@@ -25,7 +25,7 @@ from typing import NamedTuple
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from mesosctl.runtime.addresses import address_text, host_text
+from mesosctl.runtime.addresses import host_text
 from mesosctl.runtime.http.routing import tidy
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -56,7 +56,8 @@ class WebOrigin(NamedTuple):
     """Empty for the ports that browsers leave out, 80 and 443."""
 
     def __str__(self) -> str:
-        return address_text(self.host, self.port) if self.port else host_text(self.host)
+        host = host_text(self.host)
+        return f"{host}:{self.port}" if self.port else host
 
 
 def place(text: str) -> WebOrigin:
