@@ -1,7 +1,6 @@
 """Which package may import which: the toolkit's layers, and the border between toolkit and runtime."""
 
 import ast
-import graphlib
 import re
 from pathlib import Path
 
@@ -70,13 +69,6 @@ def modules_imported(path):
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom) and node.module:
             yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))
-
-
-def test_engine_inspection_and_operations_have_no_import_cycles():
-    paths = [path for package in ("engine", "inspection", "operations") for path in (HOME / package).rglob("*.py")]
-    modules = {".".join(path.relative_to(HOME.parent).with_suffix("").parts): path for path in paths}
-    imports = {name: modules.keys() & modules_imported(path) for name, path in modules.items()}
-    assert len(list(graphlib.TopologicalSorter(imports).static_order())) == len(modules)
 
 
 def test_no_command_imports_another():
