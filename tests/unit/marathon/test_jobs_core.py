@@ -318,3 +318,16 @@ def test_no_run_starts_twice_under_many_crashes_and_clock_steps() -> None:
         assert set(launches.values()) <= {1}
         total += len(launches)
     assert total > 100
+
+
+def test_more_runs_of_a_job_that_fits_nowhere_ask_for_no_more_offers() -> None:
+    leader = Leader().define(cpus=1000)
+    leader.jobs.run(ID)
+    leader.clock.advance(10)
+    assert leader.launch() == []
+    leader.clock.advance(10)
+    revives = leader.effects.revives
+    for _ in range(20):
+        leader.jobs.run(ID)
+        leader.clock.advance(1)
+    assert leader.effects.revives == revives

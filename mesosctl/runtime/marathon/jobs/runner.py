@@ -416,8 +416,11 @@ class JobRunner:
         key = _run_key(entry, run)
         is_due = key not in self._waiting and self._age(entry.watches[run.id]) >= run.launch_after
         if is_due and not any(self._secrets.violations(entry.app)):
+            # Offers that did not suit the job's other waiting runs do not suit this one either.
+            is_first = not self._waiting.work_of(entry.job.id)
             self._waiting.put(entry.job.id, key, run.id)
-            self._want_offers()
+            if is_first:
+                self._want_offers()
 
     def _end_if_late(self, entry: _JobEntry, run: Run) -> bool:
         """End a run that has waited too long for an offer. Returns whether it has ended."""
