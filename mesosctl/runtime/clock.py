@@ -60,3 +60,16 @@ def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -
         if clock.monotonic() > end:
             clock.after(0, partial(each_in_turn, clock, act, left))
             return
+
+
+class Turns:
+    """Lets other tasks run now and then, in a coroutine whose backlog would never make it wait."""
+
+    def __init__(self) -> None:
+        self._end = time.monotonic() + TURN_SECONDS
+
+    async def give_way(self) -> None:
+        """Return at once, unless this turn is over."""
+        if time.monotonic() > self._end:
+            await asyncio.sleep(0)
+            self._end = time.monotonic() + TURN_SECONDS

@@ -8,6 +8,7 @@ from contextlib import suppress
 
 from mesosctl.runtime import needed_images
 from mesosctl.runtime.addresses import address_text
+from mesosctl.runtime.clock import Turns
 from mesosctl.runtime.framework.errors import RefusedError
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.framework.session import Disconnected
@@ -23,6 +24,7 @@ log = logging.getLogger(__name__)
 async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) -> None:
     """Never returns. Raises AbortedError if the master has removed this framework, and RefusedError."""
     images = NeededImages(marathon, context.writer.archive)
+    turns = Turns()
     async for event in scheduler:
         match event:
             case Event.Subscribed():
@@ -53,6 +55,7 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
                 log.warning("Failure of agent %s, executor %s", agent_id, executor_id)
             case Event.Error(message=message):
                 log.error("Error from the master: %s", message)
+        await turns.give_way()
 
 
 def _region(event: Event.Subscribed) -> str | None:
