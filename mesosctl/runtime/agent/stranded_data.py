@@ -3,7 +3,8 @@
 Those agents resolved the `hostPath` of a volume in the sandbox. The next task would start on the empty volume, and the
 sandbox would be collected as garbage. So a starting agent renames that directory, first out of the sandbox and then
 over the volume. A running container does not notice: its mount follows the directory. If the volume is on another file
-system, the data wait in `volumes/rescued` and are copied before its next task starts.
+system, the data wait in `volumes/rescued` and are copied before its next task starts. If the volume has data of its
+own, they stay in `volumes/rescued` for an operator.
 """
 
 from __future__ import annotations
@@ -104,11 +105,12 @@ def _times_of_change(directory: Path) -> Iterator[float]:
 
 
 def _take_out(work_dir: str, volume: Resource, directory: Path) -> None:
-    if not _is_empty(volume_path(work_dir, volume)):
-        log.error("The volume %s is not empty, so its task's other data stay in %s", persistence_id(volume), directory)
-        return
-    data = _waiting_data(work_dir, volume)
     Path(work_dir, RESCUED).mkdir(mode=0o700, parents=True, exist_ok=True)
+    data = _waiting_data(work_dir, volume)
+    if not _is_empty(volume_path(work_dir, volume)):
+        kept = directory.rename(f"{data.parent}.{directory.parent.name}")  # a sandbox is named after its container
+        log.error("The volume %s is not empty, so its task's other data are kept in %s", persistence_id(volume), kept)
+        return
     data.parent.mkdir(exist_ok=True)
     directory.rename(data)
     if not _is_directory(data):  # the task has just put a link in its place, which must not become the volume

@@ -105,8 +105,10 @@ def test_a_volume_with_data_is_never_overwritten(disk, caplog):
     stranded = disk.ran()
     (disk.volume / "rows").write_text("own")
     disk.start_agent()
-    assert (disk.files(), os.listdir(stranded)) == ({"rows": "own"}, ["rows"])
-    assert str(stranded) in caplog.text
+    disk.launch()
+    (kept,) = (disk.work_dir / stranded_data.RESCUED).iterdir()
+    assert (disk.files(), os.listdir(kept), stranded.exists()) == ({"rows": "own"}, ["rows"], False)
+    assert str(kept) in caplog.text
 
 
 def test_a_link_in_the_sandbox_does_not_become_the_volume(disk):
