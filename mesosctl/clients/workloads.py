@@ -27,6 +27,7 @@ class Replica:
     ready: bool
     """Whether it runs, and passes its health and readiness checks."""
     ending: bool = False
+    """Whether it is being killed, is lost, or is suspended."""
 
     def is_on(self, agent: Agent) -> bool:
         # Older Marathons name only the host of a pod's instance.
@@ -117,10 +118,16 @@ def retire(marathon: MarathonClient, workload: Workload, ids: Sequence[str]) -> 
 def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
     unready = {result.task_id for result in status.readiness_check_results if not result.ready}
 
+    # Marathon lists the reservations of stopped instances among the tasks. Unless the app lacks tasks, none will start.
+    reservations = {task.id for task in status.tasks if task.local_volumes and task.staged_at is None}
+    is_complete = len(status.tasks) - len(reservations) >= app["instances"]
+    suspended = reservations if is_complete else set()
+
     def replica(task: AppTask) -> Replica:
         passed = sum(bool(result and result.alive) for result in task.health_check_results)
         ready = task.state == "TASK_RUNNING" and passed >= len(status.health_checks) and task.id not in unready
-        return Replica(task.id, task.agent_id, task.host, ready=ready, ending=task.state in _ENDING)
+        ending = task.state in _ENDING or task.id in suspended
+        return Replica(task.id, task.agent_id, task.host, ready=ready, ending=ending)
 
     volumes = (app.get("container") or {}).get("volumes") or ()
     pinned = ""

@@ -3,9 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 
+from mesosctl.clients import workloads
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
+from mesosctl.errors import MesosctlError
 from mesosctl.inspection import client_ways, control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import findings, proxy
@@ -56,8 +61,21 @@ def examine(run: Run, *, probe: bool) -> Examination:
     if not status.disasters:
         causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
     if not causes:  # otherwise these may be mere symptoms
-        causes += work_causes.of_stuck_apps(cluster, status)
+        causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
     return Examination(status, tuple(causes), tuple(probes), ways)
+
+
+def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:
+    """The apps that wait for resources which other tasks have. Marathon sees only offers, so the master is asked."""
+    waiting = {app.id for app in status.troubled if app.cause == "resources"}
+    if not waiting:
+        return set()
+    try:
+        with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+            current, agents = workloads.read(apis.marathon), apis.master().agents()
+    except MesosctlError:
+        return set()  # they are still listed as waiting
+    return {id for id in waiting & current.keys() if is_crowded_out(current[id], agents)}
 
 
 def _hostnames(cluster: Cluster, causes: Sequence[Cause]) -> set[str]:

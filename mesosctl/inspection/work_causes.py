@@ -84,12 +84,16 @@ def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iter
         yield Cause("cut-off", "tasks on an agent that is cut off", hosts, evidence, _reconnect(hosts[0]))
 
 
-def of_stuck_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
-    """Correct apps that cannot run, in a cluster where nothing else seems wrong."""
+def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Cause]:
+    """Correct apps that cannot run, in a cluster where nothing else seems wrong.
+
+    `crowded_out` are the ids of those that lack resources only because other tasks have them.
+    """
     by_cause: dict[str, list[AppDiagnosis]] = {}
     for app in status.troubled:
         lacks_secrets = app.cause == "secret" and not secret_keys.are_used(cluster)
-        if lacks_secrets or (app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS):
+        is_blameless = app.status in (AppStatus.WAITING, AppStatus.UNSERVED) and app.cause not in _OWN_FAULTS
+        if lacks_secrets or is_blameless or app.id in crowded_out:
             by_cause.setdefault(app.cause, []).append(app)
     for cause, apps in by_cause.items():
         hosts, evidence = tuple(sorted({host for app in apps for host in app.hosts})), _evidence(apps)
@@ -109,6 +113,9 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
             case "no-offers":
                 fix = "add an agent, or scale other apps down"
                 yield Cause("full", "all agents are full", hosts, evidence, fix)
+            case "resources":
+                fix = "add an agent, or scale other apps down"
+                yield Cause("full", "the agents that are large enough are full", hosts, evidence, fix)
             case _:
                 fix = f"mesosctl app show {apps[0].id}"
                 yield Cause("apps-stuck", "correct apps cannot work", hosts, evidence, fix)

@@ -59,7 +59,8 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
         if volumes:
             raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
         return VolumePlan(is_known=False)
-    own = next((agent for agent in agents if is_of(agent, host) and agent.connected), None)
+    # The master reports a drained agent as inactive. Whether that one responds shows in `holdings`.
+    own = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
     is_silent = own is None or any(agent.error for agent in holdings)
     if is_silent and any(is_on(resident.site, names) for resident in residents):
         raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")

@@ -46,6 +46,8 @@ def _loss_line(host: str, loss: VolumeLoss) -> str:
     fate = f"cannot move, because {loss.reason}" if loss.reason else "will be given up"
     if loss.cause is LossCause.PINNED:
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"
+    elif loss.cause is LossCause.NO_ROOM:
+        result = "The app will start with an empty one once an agent has room. Make room first, and the volume can move"
     else:
         result = "The app will start with an empty one"
     return f"  {printable(loss.app)}: its volume on {host} {click.style(printable(fate), fg='red')}\n    {result}"

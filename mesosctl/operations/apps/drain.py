@@ -86,7 +86,7 @@ class Drain:
         plan = self._plan(current)
         plan.check_against(confirmed, self._host.name, f"to see the new plan, {self._again}")
         if self._marathon:
-            with self._explaining_locks():
+            with self._explaining_locks(f"wait for that deployment, then {self._again}"):
                 self._move(self._marathon, plan, current, tell)
             self._wait_for_jobs(plan.agent, tell)
         if plan.agent.state != "DRAINED":
@@ -100,7 +100,8 @@ class Drain:
     def undo(self) -> None:
         """Let the agent get tasks again, and scale back what an interrupted drain has left with more instances."""
         if self._marathon and self.is_unfinished:
-            with self._explaining_locks():
+            fix = "wait for that deployment, or end it with `mesosctl app cancel APP`; then run this again"
+            with self._explaining_locks(fix):
                 self._scale_back(self._marathon)
         if (agent := self._master.find(self._host)) and agent.deactivated:
             self._master.reactivate(agent)
@@ -219,11 +220,10 @@ class Drain:
         return current if wait_until(holds_now, timeout=self._timeout, interval=EVERY, ignoring=elections) else None
 
     @contextmanager
-    def _explaining_locks(self) -> Iterator[None]:
+    def _explaining_locks(self, fix: str) -> Iterator[None]:
         try:
             yield
         except Locked as error:
-            fix = f"wait for that deployment, then {self._again}"
             raise DeploymentError(f"an app of {self._host.name} cannot be scaled: {error.what}", fix=fix) from None
 
 

@@ -2,19 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent
+from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model import Constraint, allows
-
-RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
-ROUNDING = 0.0005
-"""Mesos counts resources to three decimal places."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +80,8 @@ def moves(
             continue
         instances = original.get(workload.id, workload.instances)
         outside = sum(not replica.ending for replica in workload.replicas) - len(here)
-        needed = max(0, min(len(here), instances - outside))
+        # No instance with a volume is surplus: each has its own data, so none can stand in for another.
+        needed = len(here) if workload.is_resident else max(0, min(len(here), instances - outside))
         placed = [node for replica in workload.replicas if not replica.ending for node in agents if replica.is_on(node)]
         count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
         if workload.actions and workload.id not in original:
@@ -151,28 +147,3 @@ def successor_of(agent: Agent, hostname: str) -> Agent:
         total=agent.total,
         free=agent.total,
     )
-
-
-def allowed_agents(
-    workload: Workload, candidates: Sequence[Agent], placed: Sequence[Agent]
-) -> tuple[Sequence[Agent], list[str]]:
-    """The candidates that may run one more instance, and the constraints that rule out the others."""
-    allowed, rules = candidates, []
-    for constraint in workload.constraints:
-        values = [agent.value_of(constraint.fieldName) for agent in placed]
-        left = [agent for agent in allowed if _allows(constraint, agent, values)]
-        if len(left) < len(allowed):
-            rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
-        allowed = left
-    return allowed, rules
-
-
-def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
-    try:
-        return allows(constraint, agent.value_of(constraint.fieldName), values)
-    except (re.error, ValueError):
-        return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
-
-
-def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
-    return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]

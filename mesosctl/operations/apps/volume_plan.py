@@ -8,10 +8,10 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from mesosctl.clients.master import Agent
+from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
-from mesosctl.operations.apps.drain_plan import allowed_agents, lacking
 
 
 class LossCause(StrEnum):

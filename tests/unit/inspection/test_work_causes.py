@@ -235,3 +235,9 @@ def test_the_node_exporter_has_the_certificates_and_all_disks():
     assert f'mesosctl_certificate_expiry_timestamp_seconds{{kind="host"}} {int(own.until)}\n' in content
     assert '{kind="authority"}' in content
     assert "--collector.filesystem.mount-points-exclude=^/(dev|proc|run|sys|var/" in content
+
+
+def test_an_app_that_other_tasks_crowd_out_is_not_blamed():
+    causes = work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources")), crowded_out={"/db"})
+    assert [cause.id for cause in causes] == ["full"]
+    assert not list(work_causes.of_stuck_apps(CLUSTER, status_with(waits("resources"))))

@@ -10,10 +10,13 @@ import pytest
 from mesosctl.clients import master as masters
 from mesosctl.clients import workloads
 from mesosctl.clients.answers import DeploymentAnswer, ShownSpec
+from mesosctl.clients.errors import Locked
 from mesosctl.clients.master import Agent, Master
+from mesosctl.clients.placement import is_crowded_out
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.model import Cluster, Host
+from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.transport.http import HttpServer
@@ -109,6 +112,47 @@ def test_an_app_without_room_waits_and_is_not_killed():
 def test_replacements_of_an_interrupted_drain_count():
     [move] = moves(app("h1 h2 h3", "hostname UNIQUE"), original={"/web": 2})
     assert (move.instances, move.killed, move.replaced, move.elsewhere) == (2, 0, ("t0",), 2)
+
+
+def database(running, stopped, instances):
+    """An app with volumes. Marathon lists its stopped instances among the tasks."""
+    definition = app(f"{running} {stopped}", instances=instances, container={"volumes": [{"persistent": {"size": 1}}]})
+    for number, task in enumerate(definition["tasks"]):
+        task["localVolumes"] = [{"containerPath": "data", "persistenceId": f"web#data#{number}"}]
+        is_running = number < len(running.split())
+        task |= {"stagedAt": "2026-01-01T00:00:00.000Z"} if is_running else {"state": "TASK_KILLED"}
+    return definition
+
+
+@pytest.mark.parametrize(
+    ("definition", "killed"),
+    [
+        (database("h1", "h1", instances=1), [("t0",)]),
+        (database("h1", "h2", instances=1), [("t0",)]),
+        (database("h2", "h1", instances=1), []),
+        (database("", "h1", instances=0), []),
+        (database("", "h1 h1", instances=1), [("t0", "t1")]),
+    ],
+)
+def test_a_suspended_instance_is_neither_replaced_nor_a_replacement(definition, killed):
+    planned = moves(definition)
+    assert [move.tasks[: move.killed] for move in planned] == killed
+    assert not any(move.replaced for move in planned)
+
+
+@pytest.mark.parametrize(
+    ("definition", "is_crowded"),
+    [
+        (app("", mem=2048), True),
+        (app("", mem=8192), False),
+        (app("", mem=512), False),
+        (app("", "hostname IS h2", mem=2048), False),
+        (app("h1", "hostname UNIQUE", mem=2048), False),
+    ],
+)
+def test_an_app_is_crowded_out_only_if_an_agent_that_it_may_use_is_large_enough(definition, is_crowded):
+    agents = [agent("h1", total={"mem": 4096}), agent("h2", total={"mem": 1024})]
+    assert is_crowded_out(workloads.read(marathon(definition))["/web"], agents) == is_crowded
 
 
 def test_a_deployment_is_waited_for():
@@ -220,3 +264,18 @@ def test_the_agent_of_a_lost_host_is_found_wherever_the_master_has_it(slaves, un
     with serving(route) as asked:
         assert Master(HttpServer, [asked.url]).mark_gone(H3) is bool(gone)
     assert [body["mark_agent_gone"]["agent_id"]["value"] for _, _, body in asked.requests if body] == gone
+
+
+def test_an_undrain_that_a_deployment_blocks_says_how_to_end_that(tmp_path):
+    def refuse(id, change, force):
+        raise Locked("an earlier deployment is still in progress")
+
+    scaled_up = marathon(app("h3 h4"))
+    scaled_up.update = refuse
+    counts = ClusterState(tmp_path).drain("h3")
+    counts.parent.mkdir(exist_ok=True)
+    counts.write_text('{"/web": [1, 2]}')
+    with pytest.raises(MesosctlError, match="cannot be scaled") as raised:
+        Drain(None, scaled_up, cluster(tmp_path), H3, timeout=1).undo()
+    assert "mesosctl app cancel" in raised.value.fix
+    assert "undrain" not in raised.value.fix

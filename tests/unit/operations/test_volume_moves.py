@@ -190,6 +190,14 @@ def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):  # n
     assert [(loss["app"], loss["cause"]) for loss in document["lost_volumes"]] == [("/pinned", "pinned")]
 
 
+def test_the_volumes_of_a_drained_agent_move(world):
+    world.deploy(database(**CHECKED))
+    instances = world.site.marathon.instances()
+    world.agents["a1"] = dataclasses.replace(world.agents["a1"], deactivated=True, connected=False)
+    evacuate(cluster())
+    assert_moved(world, instances)
+
+
 @pytest.mark.parametrize("option", ["--force", "--delete-volumes"])
 def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, world, option):  # noqa: F811
     world.deploy(database(), database(id="/idle"))

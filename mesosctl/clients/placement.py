@@ -1,0 +1,48 @@
+"""Where Marathon could place an instance, as far as constraints and the master's totals tell."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+
+from mesosctl.clients.master import Agent
+from mesosctl.clients.workloads import Workload
+from mesosctl.marathon_model import Constraint, allows
+
+RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
+ROUNDING = 0.0005
+"""Mesos counts resources to three decimal places."""
+
+
+def allowed_agents(
+    workload: Workload, candidates: Sequence[Agent], placed: Sequence[Agent]
+) -> tuple[Sequence[Agent], list[str]]:
+    """The candidates that may run one more instance, and the constraints that rule out the others."""
+    allowed, rules = candidates, []
+    for constraint in workload.constraints:
+        values = [agent.value_of(constraint.fieldName) for agent in placed]
+        left = [agent for agent in allowed if _allows(constraint, agent, values)]
+        if len(left) < len(allowed):
+            rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
+        allowed = left
+    return allowed, rules
+
+
+def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
+    try:
+        return allows(constraint, agent.value_of(constraint.fieldName), values)
+    except (re.error, ValueError):
+        return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
+
+
+def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:
+    return [RESOURCE_WORDS[name] for name, amount in needs.items() if amount > free.get(name, 0) + ROUNDING]
+
+
+def is_crowded_out(workload: Workload, agents: Sequence[Agent]) -> bool:
+    """Whether a further instance would fit on an agent that it may run on, if it were not for the tasks there."""
+    running = [replica for replica in workload.replicas if not replica.ending]
+    placed = [agent for replica in running for agent in agents if replica.is_on(agent)]
+    allowed, _ = allowed_agents(workload, [agent for agent in agents if agent.connected], placed)
+    large_enough = [agent for agent in allowed if not lacking(workload.reserves, agent.total)]
+    return bool(large_enough) and all(lacking(workload.reserves, agent.free) for agent in large_enough)
