@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.inventory.server_certificates import chain_flaw
+from mesosctl.inventory.server_certificates import chain_flaw, missing_issuer
 from mesosctl.model import Cluster, Role
 from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import SettingsReader
@@ -48,9 +48,14 @@ def _acme(settings: Ingress, host_count: int, reader: SettingsReader) -> None:
 
 def _certificates(settings: Ingress, reader: SettingsReader) -> None:
     for index, secret in enumerate(settings.certificates):
-        if reader.require_secrets and secret.value is not None and (flaw := chain_flaw(secret.value)):
-            path = ("ingress", "certificates", str(index))
+        if not reader.require_secrets or secret.value is None:
+            continue
+        path = ("ingress", "certificates", str(index))
+        if flaw := chain_flaw(secret.value):
             reader.complain(path, f"{secret.reference} {flaw.description}", expected=flaw.expected)
+        elif flaw := missing_issuer(secret.value):
+            message = f"{secret.reference} {flaw.description}"
+            reader.complain(path, message, severity=Severity.WARNING, expected=flaw.expected)
 
 
 def _trusted_proxies(settings: Ingress, reader: SettingsReader) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
@@ -17,9 +18,9 @@ class ChainFlaw(NamedTuple):
     expected: str
 
 
-_NO_CHAIN = ChainFlaw(
-    "is not a certificate with its key", "PEM: the certificate, its chain, and its key without a passphrase"
-)
+_LAYOUT = "PEM: the certificate, its chain, and its key without a passphrase"
+_BEGIN_WITHIN_LINE = re.compile(r"[^\n\ufeff]-----BEGIN ")
+"""OpenSSL does not read such a block, although `cryptography` does."""
 
 
 def chain_flaw(pem: str) -> ChainFlaw | None:
@@ -27,15 +28,52 @@ def chain_flaw(pem: str) -> ChainFlaw | None:
     from cryptography.exceptions import UnsupportedAlgorithm
     from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+    if flaw := _wrong_layout(pem):
+        return flaw
     try:
-        key, chain = load_pem_private_key(pem.encode(), None), x509.load_pem_x509_certificates(pem.encode())
-        if chain[0].public_key() != key.public_key():
-            return _NO_CHAIN
+        key = load_pem_private_key(pem.encode(), None)
+    except TypeError:
+        return ChainFlaw("has a key with a passphrase", "the key as `openssl pkey -in KEY` prints it")
+    except (ValueError, UnsupportedAlgorithm):
+        return ChainFlaw("has a key that cannot be read", _LAYOUT)
+    try:
+        chain = x509.load_pem_x509_certificates(pem.encode())
+        belongs_to_key = [certificate.public_key() == key.public_key() for certificate in chain]
+        if not any(belongs_to_key):
+            return ChainFlaw(f"has the key of another certificate than {chain[0].subject.rfc4514_string()}", _LAYOUT)
+        if not belongs_to_key[0]:
+            return ChainFlaw(f"begins with {chain[0].subject.rfc4514_string()}, not with its own certificate", _LAYOUT)
         for certificate in chain:
             if flaw := _weak_key(certificate) or _weak_signature(certificate):
                 return flaw
     except (ValueError, TypeError, UnsupportedAlgorithm):
-        return _NO_CHAIN
+        return ChainFlaw("has a certificate that cannot be read", _LAYOUT)
+    return None
+
+
+def missing_issuer(pem: str) -> ChainFlaw | None:
+    """For a file without a `chain_flaw`. HAProxy loads it, and only clients know whether the issuer is a root."""
+    from cryptography import x509
+
+    chain = x509.load_pem_x509_certificates(pem.encode())
+    issuer = chain[0].issuer
+    if any(certificate.subject == issuer for certificate in chain):
+        return None
+    return ChainFlaw(
+        f"lacks the certificate of its issuer ({issuer.rfc4514_string()}); clients reject it unless that is a root",
+        "the issuer's certificate after your own; a root does no harm there",
+    )
+
+
+def _wrong_layout(pem: str) -> ChainFlaw | None:
+    if misplaced := _BEGIN_WITHIN_LINE.search(pem):
+        line = pem.count("\n", 0, misplaced.start()) + 1
+        description = f"has -----BEGIN in the middle of line {line}, where HAProxy does not find it"
+        return ChainFlaw(description, "a line break before each -----BEGIN")
+    if "CERTIFICATE-----" not in pem:
+        return ChainFlaw("has no certificate", _LAYOUT)
+    if "PRIVATE KEY-----" not in pem:
+        return ChainFlaw("has no key", _LAYOUT)
     return None
 
 

@@ -209,13 +209,34 @@ def test_own_certificates_need_their_key_and_are_watched(tmp_path):
     file = tmp_path / "shop.pem"
     file.touch(mode=0o600)
     file.write_text(own.certificate + authority.key)
-    assert "is not a certificate with its key" in str(cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path))
+    assert "has the key of another certificate" in str(cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path))
     file.write_text(own.certificate + own.key)
     cluster = cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path).cluster
     assert own.key in next(iter(service.certificates(cluster, cluster.host("h2")).values()))
     installed = {"h2": certificate_expiry.expiries([f"ingress\n{own.certificate}"])}
     for days, count in ((30, 0), (20, 1)):
         assert len(certificate_expiry.notices(cluster, installed, now + certificates.VALID - timedelta(days))) == count
+
+
+@pytest.mark.parametrize(
+    ("layout", "complaint"),
+    [
+        ("{own}", "has no key"),
+        ("{key}", "has no certificate"),
+        ("{issuer}{own}{key}", "not with its own certificate"),
+        ("{unterminated}{issuer}{key}", "has -----BEGIN in the middle of line"),
+        ("{own}{key}", "lacks the certificate of its issuer"),
+    ],
+)
+def test_each_mistake_in_a_certificate_file_has_its_own_message(tmp_path, layout, complaint):
+    now = datetime.now(UTC)
+    authority = certificates.authority("other", now)
+    own = certificates.certified(authority, ("shop.example",), now).identity
+    parts = {"own": own.certificate, "unterminated": own.certificate.rstrip(), "issuer": authority.certificate}
+    file = tmp_path / "shop.pem"
+    file.touch(mode=0o600)
+    file.write_text(layout.format(key=own.key, **parts))
+    assert complaint in str(cluster_of("ingress: {certificates: [file:shop.pem]}", tmp_path))
 
 
 @pytest.mark.parametrize("system", ["debian:12", "rocky:9"])
