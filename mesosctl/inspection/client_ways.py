@@ -14,7 +14,10 @@ from mesosctl.model import Host, Role
 from mesosctl.tasks.refusal import SHOWN
 
 _URL_FIXES = {
-    "task": "check that the task listens at its port, and that no firewall keeps this host from the agent's port range",
+    "task": (
+        "check that the task listens at its port, without TLS and in the protocol of HAPROXY_n_BACKEND_PROTOCOL, "
+        "and that no firewall keeps this host from the agent's port range"
+    ),
 }
 _RESTART = "mesosctl logs {0} --limit {1} may show why; mesosctl restart {0} --limit {1} restarts it"
 

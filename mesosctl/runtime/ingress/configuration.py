@@ -239,6 +239,9 @@ def _backend(settings: IngressSettings, backend: ProxyBackend) -> Iterator[str]:
     if route.hosts:
         answer = f"status 204 hdr {ROUTE_HEADER} {route_key(route.app, route.index)}"
         yield f"  http-request return {answer} if {{ var(txn.probe) -m str {ProbeDepth.ROUTE} }}"
+        if route.protocol == "h2":  # a gRPC server resets any other stream, which would look like a dead task
+            yield f"  http-request set-header content-type application/grpc if {_IS_PROBE}"
+            yield f"  http-request set-header te trailers if {_IS_PROBE}"
         yield f"  http-request allow if {_IS_PROBE}"
     yield from _networks(settings, backend)
     yield from _timeouts(route)
