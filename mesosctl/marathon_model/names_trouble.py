@@ -14,6 +14,8 @@ class NamesTrouble(StrEnum):
     ROUTE = "route"
     RESOLVER = "resolver"
     VIPS = "vips"
+    BRIDGE = "bridge"
+    """Docker's default bridge has containers, but the host has no route to them."""
     FIREWALL = "firewall"
     CONTAINER_VIPS = "container-vips"
     RESOLV_CONF = "resolv-conf"

@@ -24,6 +24,7 @@ class NetworkWatch:
         self._settings, self._script = settings, script
         self._has_routes = self._vip_answers = True
         self._containers = ContainerReach.UNKNOWN
+        self._bridge_is_cut_off = False
         self.resolver_answers = True
 
     @property
@@ -39,7 +40,9 @@ class NetworkWatch:
             yield NamesFinding(NamesTrouble.RESOLVER, "the resolver does not answer")
         if not self._vip_answers:
             yield NamesFinding(NamesTrouble.VIPS, "the VIPs do not answer")
-        if self._containers is ContainerReach.NOTHING:
+        if self._bridge_is_cut_off:
+            yield NamesFinding(NamesTrouble.BRIDGE, "docker0 has lost its address, so its containers reach nothing")
+        elif self._containers is ContainerReach.NOTHING:
             yield NamesFinding(NamesTrouble.FIREWALL, f"a firewall keeps containers from port 53 of {address}")
         if self._containers is ContainerReach.RESOLVER_ONLY:
             yield NamesFinding(NamesTrouble.CONTAINER_VIPS, f"containers cannot reach the VIPs in {vips}")
@@ -54,6 +57,7 @@ class NetworkWatch:
         self.resolver_answers = probes.has_address(self._settings) and await self._passes(probes.resolver_answers)
         can_try_vip = has_vips and self._has_routes
         self._vip_answers = not can_try_vip or await self._passes(probes.vip_answers)
+        self._bridge_is_cut_off = bool(namespace) and probes.bridge_is_cut_off()
         if namespace and self.resolver_answers:
             await self._look_from_containers(bridge_networks, with_vip=can_try_vip and self._vip_answers)
 

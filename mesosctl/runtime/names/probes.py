@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Sequence
 from enum import Enum, auto
 from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
 
 from mesosctl.runtime.names import messages, namespaces, routing
 from mesosctl.runtime.names.messages import ResponseCode
@@ -18,6 +19,7 @@ from mesosctl.runtime.names.vips import probe_address
 _ATTEMPTS, _SECONDS, _PAUSE_SECONDS = 3, 1.0, 0.1
 """A packet may be lost, or the host busy."""
 _CONTAINERS = 2
+_DEFAULT_BRIDGE = Path("/sys/class/net/docker0")
 _HAS_NO_NETWORK = (errno.ENETUNREACH, errno.EPERM)
 """Errors in a container without a network, or with a firewall of its own."""
 
@@ -51,6 +53,17 @@ def resolver_answers(settings: NamesSettings) -> bool:
 def vip_answers(settings: NamesSettings) -> bool:
     """Only to be called while the host `has_routes`."""
     return _succeeds(_ask_vip, settings)
+
+
+def bridge_is_cut_off() -> bool:
+    """Whether docker0 has containers but no network. `reach_of_containers` would not know them as Docker's."""
+    try:
+        socket.if_nametoindex(_DEFAULT_BRIDGE.name)  # /sys may show another network namespace
+        has_containers = any((_DEFAULT_BRIDGE / "brif").iterdir())
+    except OSError:
+        return False
+    routes = (route for route in routing.read_table() if route.device == _DEFAULT_BRIDGE.name)
+    return has_containers and not any(route.is_direct for route in routes)
 
 
 def reach_of_containers(settings: NamesSettings, bridge_networks: Sequence[str], *, with_vip: bool) -> ContainerReach:
