@@ -98,6 +98,8 @@ class _Keys:
         self._diff = diff
         self._inside = ""
         """The kind of block that the next line is in, "" outside of blocks."""
+        self._signed = diff
+        """Whether the block's lines have the signs of a diff. If not, a `+` at the start of one is part of the key."""
         self._others = 0
         self._lone = False
 
@@ -115,11 +117,12 @@ class _Keys:
             if marker[1] == "END" and not self._inside:
                 unbegun = PRIVATE in marker[2] and not line[: marker.start()].strip("-+ \t>")
             self._inside = marker[2] if marker[1] == "BEGIN" else ""
+        self._signed = self._diff or markers[0].start() > 0
         self._others, self._lone = 0, False
         return shown + self._within(line[at:], ends=False), unbegun
 
     def _within(self, part: str, *, ends: bool) -> str:
-        if PRIVATE in self._inside and part.strip("\r"):
+        if PRIVATE in self._inside and part.strip("-+ \t\r"):
             return HIDDEN
         return re.sub(r"(?:[A-Za-z0-9+/=]|\\[nr]){16,}$", HIDDEN, part) if ends else part
 
@@ -127,7 +130,7 @@ class _Keys:
         if PRIVATE in self._inside:
             if BODY.fullmatch(line):
                 self._others = 0
-                return _hidden(line)
+                return _hidden(line if self._signed else line.lstrip("+"))
             self._others += 1
             if self._others >= PATIENCE:
                 self._inside = ""

@@ -136,6 +136,13 @@ def test_a_private_key_that_comes_line_by_line(mask: Mask) -> None:
     assert shown[-1] == "A" * 70, "the key has ended"
 
 
+@pytest.mark.parametrize("sign", ["", "+", "-"])
+def test_a_plus_in_a_key_is_not_taken_for_the_sign_of_a_diff(mask: Mask, sign: str) -> None:
+    key = f"-----BEGIN PRIVATE KEY-----\n{'A' * 64}\n+{'B' * 63}\n-----END PRIVATE KEY-----"
+    shown = f"-----BEGIN PRIVATE KEY-----\n{HIDDEN}\n-----END PRIVATE KEY-----"
+    assert mask(textwrap.indent(key, sign)) == textwrap.indent(shown, sign)
+
+
 def test_lines_after_the_begin_of_a_key_that_never_ends_are_shown_again(mask: Mask) -> None:
     lines = ["k.pem:-----BEGIN PRIVATE KEY-----", "one", "two", "three", "A" * 64]
     assert [mask(line) for line in lines] == lines
