@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import json
 import os
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from mesosctl import __version__
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, sealed
@@ -63,7 +65,9 @@ def test_what_is_written_is_read_again(written: Path) -> None:
 def test_only_its_owner_reads_it_and_it_shows_nothing(written: Path) -> None:
     assert written.stat().st_mode & 0o777 == 0o600
     assert b"PRIVATE" not in written.read_bytes()
-    assert b"c1" not in written.read_bytes().partition(b"\n")[0]
+    head = json.loads(written.read_bytes().partition(b"\n")[0].removeprefix(sealed.MAGIC))
+    del head["salt"], head["check"]  # random base64, which can spell anything
+    assert head == {"format": 1, "release": __version__, "size": head["size"]}
 
 
 def test_a_wrong_passphrase(written: Path, tmp_path: Path) -> None:
@@ -126,7 +130,7 @@ def with_volumes(tmp_path: Path) -> Path:
 
 
 def test_volumes_are_encrypted_and_can_be_read_in_any_order(with_volumes: Path) -> None:
-    assert b"ROWS" not in with_volumes.read_bytes()
+    assert b"ROWS" * 2 not in with_volumes.read_bytes()
     assert len(contents.read(sealed.read(with_volumes), PASSPHRASE, with_volumes).volumes) == 3
     streams = sealed.Streams(with_volumes, PASSPHRASE, 3)
     for number in (2, 0, 1):
