@@ -16,6 +16,8 @@ from tests import bystanders, slow_parts
 try:
     import hypothesis
     import jsonschema  # noqa: F401
+    from hypothesis.internal.conjecture import providers
+    from hypothesis.internal.constants_ast import Constants
 
     from tests.scheduling import SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
@@ -27,6 +29,10 @@ hypothesis.settings.register_profile(
     "mesosctl", deadline=None, derandomize=not CHANCE, suppress_health_check=[hypothesis.HealthCheck.too_slow]
 )
 hypothesis.settings.load_profile("mesosctl")
+if not CHANCE:
+    # Hypothesis draws from the literals of all our modules that the process has imported so far. The cases would
+    # change with every edit, and with the tests that a worker happened to run before.
+    providers._get_local_constants = Constants
 
 LabFactory = Callable[[str, int, ImageKind], Lab]
 
