@@ -25,8 +25,9 @@ demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind 
 demo-down: $(VENV)/.dev
 	$(BIN)/python -m tests.demo down $(LAB)
 
+# Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
 unit: $(VENV)/.dev  ## What needs neither root nor hosts
-	$(PYTEST) -n auto --exitfirst -m 'not slow' tests/unit
+	PYTHONHASHSEED=0 $(PYTEST) -n auto --exitfirst -m 'not slow' tests/unit
 
 # These tests mostly wait for other programs, so there are more workers than cores.
 test: system lint compiled unit  ## Lint, types, unit tests, the runtime on loopback, and the README's cluster

@@ -114,7 +114,8 @@ class Offers:
     def _allocate(self, agent_ids: Iterable[str] | None) -> None:
         made: dict[str, list[wire.Offer]] = {}
         began = self._state.clock.monotonic()
-        allocations = self._state.allocator.allocate(agent_ids)
+        # Sorted, so that the allocator's shuffle is the only chance, and a seed repeats a simulation.
+        allocations = self._state.allocator.allocate(None if agent_ids is None else sorted(agent_ids))
         self._state.timings.allocation.add(self._state.clock.monotonic() - began)
         for allocation in allocations:
             framework, agent = self._state.frameworks[allocation.framework_id], self._state.agents[allocation.agent_id]
