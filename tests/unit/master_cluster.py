@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from random import Random
 from typing import Any
 
 import msgspec
@@ -44,6 +45,7 @@ class Cluster:
         self.clock = SimulatedClock()
         info = MasterInfo(id=MASTER, ip=16777343, port=5050, pid="master@127.0.0.1:5050", hostname="localhost")
         self.master = Master(MasterOptions(info=info, **options), self.clock, self._emit)
+        self.master.state.allocator._random = Random(0)  # it shuffles the agents
         self.events: dict[str, list[Event]] = {}
         self.told: dict[str, list[agent_protocol.ToAgent]] = {}
         self.closed: set[str] = set()

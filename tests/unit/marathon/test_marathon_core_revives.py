@@ -6,6 +6,7 @@ There is no allocation interval here, and time passes only where a test says so.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from random import Random
 from typing import Any
 
 import msgspec
@@ -36,7 +37,7 @@ class Cluster(FakeEffects):
         self.unavailability: Unavailability | None = None
         self._offered: dict[str, Resources] = {}
         self._tasks: dict[str, TaskInfo] = {}
-        self._allocator = Allocator(self.world.clock, AllocatorOptions())
+        self._allocator = Allocator(self.world.clock, AllocatorOptions(), Random(0))
         self._allocator.add_framework("marathon", FrameworkInfo(user="root", name="marathon"))
         for number in range(agents):
             total = Resources.parse("cpus:1000;mem:100000")
