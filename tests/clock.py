@@ -33,6 +33,9 @@ class SimulatedClock:
         heapq.heappush(self._timers, (self._now + max(0.0, seconds), next(self._order), timer))
         return timer
 
+    def next_turn(self, callback: Callable[[], None]) -> None:
+        self.after(0, callback)
+
     def advance(self, seconds: float) -> None:
         """Let time pass; timers that fall due on the way run at their own time, those they set included."""
         end = self._now + seconds

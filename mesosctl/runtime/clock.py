@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import time
+from collections import deque
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Protocol, TypeVar
@@ -34,9 +35,17 @@ class Clock(Protocol):
         """Call `callback` once, after that many seconds."""
         ...
 
+    def next_turn(self, callback: Callable[[], None]) -> None:
+        """Call `callback`, the next part of a long computation, once other work has had its turn."""
+        ...
+
 
 class LoopClock:
     """The clock of the running event loop. Changes of the system's clock do not affect delays."""
+
+    def __init__(self) -> None:
+        self._turns: deque[Callable[[], None]] = deque()
+        """The first is running, or scheduled."""
 
     def now(self) -> float:
         return time.time()
@@ -46,6 +55,20 @@ class LoopClock:
 
     def after(self, seconds: float, callback: Callable[[], None]) -> Timer:
         return asyncio.get_running_loop().call_later(seconds, callback)
+
+    def next_turn(self, callback: Callable[[], None]) -> None:
+        """A request needs several rounds of the event loop, so each round has one turn, however many are waiting."""
+        self._turns.append(callback)
+        if len(self._turns) == 1:
+            asyncio.get_running_loop().call_soon(self._take_turn)
+
+    def _take_turn(self) -> None:
+        try:
+            self._turns[0]()
+        finally:
+            self._turns.popleft()
+            if self._turns:
+                asyncio.get_running_loop().call_soon(self._take_turn)
 
 
 def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -> None:
@@ -58,7 +81,7 @@ def each_in_turn(clock: Clock, act: Callable[[T], object], items: Iterable[T]) -
     for item in left:
         act(item)
         if clock.monotonic() > end:
-            clock.after(0, partial(each_in_turn, clock, act, left))
+            clock.next_turn(partial(each_in_turn, clock, act, left))
             return
 
 

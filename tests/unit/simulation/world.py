@@ -87,6 +87,9 @@ class Process:
         self.world.clock.after(seconds, timer.run)
         return timer
 
+    def next_turn(self, callback: Action) -> None:
+        self.after(0, callback)
+
     def run(self, action: Action) -> None:
         """Let it do something now, or when it is continued; never, if it is dead."""
         if not self.alive:
