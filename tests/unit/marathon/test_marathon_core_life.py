@@ -8,6 +8,8 @@ import re
 
 import pytest
 
+from mesosctl.marathon_model import Setup
+from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, UnknownDeploymentError
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -160,6 +162,29 @@ def test_others_have_their_turn_between_many_launches(slow: World) -> None:
     slow.clock.advance(0)
     assert len(slow.effects.tasks()) == 100
     assert slow.effects.suppressed
+
+
+def test_others_have_their_turn_while_an_offer_is_shown_to_many_apps(slow: World) -> None:
+    slow.put(*({**SLEEP, "id": f"app-{number}", "cpus": 1000} for number in range(30)))
+    slow.clock.advance(1)
+    slow.marathon.offers([offer()])
+    assert not slow.effects.declined
+    slow.clock.advance(0)
+    assert len(slow.effects.declined) == 1
+
+
+def test_jobs_can_be_removed_while_an_offer_is_shown_to_them(slow: World) -> None:
+    jobs, ids = slow.marathon.jobs, [f"job-{number}" for number in range(30)]
+    for id in ids:
+        jobs.put(admit_job({"id": id, "run": {"cmd": "x", "cpus": 1000, "mem": 32}}, Setup()))
+        jobs.run(id)
+    slow.marathon.offers([offer()])
+    assert not slow.effects.declined
+    for id in ids:
+        jobs.remove(id)
+    slow.clock.advance(0)
+    assert len(slow.effects.declined) == 1
+    assert not jobs.set_aside()
 
 
 def test_scale_up_and_down() -> None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import uuid
 from collections import Counter, deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
 from typing import NamedTuple
@@ -54,6 +54,8 @@ from mesosctl.runtime.protocol.tasks import TaskGroupInfo
 
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation
+_Attempts = Generator[None, None, bool]
+"""Yields after each thing that does not fit, because thousands may wait. Returns whether one has fitted."""
 _EXECUTOR_EXIT_SECONDS = 10.0
 _CONFIRM_SECONDS = 10.0
 """A reservation without a task that has not been offered after this time is taken for lost, and made again."""
@@ -269,7 +271,7 @@ class Launcher:
         each_in_turn(self._clock, lambda _: None, self._use(offers))
 
     def _use(self, offers: Sequence[Offer]) -> Iterator[None]:
-        """Launch on the offers. Yields after each launch and each answer to the master."""
+        """Launch on the offers. Yields after each attempt and each answer to the master."""
         revives_before = self._revives.sent
         uses = [self._begin(offer) for offer in offers]
         launches_left = max(_AT_ONCE, _AT_ONCE_PER_OFFER * len(uses))
@@ -278,7 +280,7 @@ class Launcher:
         while has_progressed:
             has_progressed = False
             for use in uses:
-                if launches_left and (self._reserve_one(use) or self._launch_one(use) or self._launch_job(use)):
+                if launches_left and (yield from self._place_one(use)):
                     launches_left -= 1
                     has_progressed = True
                 yield
@@ -350,6 +352,14 @@ class Launcher:
                 confirmed = _replace(instance, agent=remaining.agent, reservation=reservation, spare=None)
             self._instances.put(confirmed, quiet=True)
 
+    def _place_one(self, use: _OfferUse) -> _Attempts:
+        """Put one more thing on an offer: volumes, else an instance, else a run of a job."""
+        if self._reserve_one(use):
+            return True
+        if (yield from self._launch_one(use)):
+            return True
+        return (yield from self._launch_job(use))
+
     def _reserve_one(self, use: _OfferUse) -> bool:
         """Reserve volumes for one instance without launching it. Returns whether there was one that fits."""
         while use.site_turns and not use.is_full:
@@ -385,8 +395,8 @@ class Launcher:
         if self._instances.needing_site:
             self._want_offers()
 
-    def _launch_one(self, use: _OfferUse) -> bool:
-        """Launch one instance on an offer. Returns whether there was one that fits."""
+    def _launch_one(self, use: _OfferUse) -> _Attempts:
+        """Launch one instance on an offer."""
         if len(use.launched) == self._options.max_instances_per_offer or use.is_full:
             use.turns.clear()
         for _ in range(len(use.turns)):
@@ -402,6 +412,7 @@ class Launcher:
             with self.faults.contained(app_id, "launch it"):
                 if self._launch(use, instance, app):
                     return True
+            yield
         return False
 
     def _launch(self, use: _OfferUse, instance: Instance, app: RunSpec) -> bool:
@@ -450,16 +461,19 @@ class Launcher:
         if app_id in self._instances.waiting() and self._secret_values(app := self._next_app(app_id)) is not None:
             self.enqueue(app)
 
-    def _launch_job(self, use: _OfferUse) -> bool:
-        """Launch one run of a job on what the apps have left of an offer. Returns whether there was one that fits."""
-        launch = self.jobs.launch(use.remaining) if use.suits_jobs and not use.is_full else None
-        if launch is None:
-            use.suits_jobs = False
+    def _launch_job(self, use: _OfferUse) -> _Attempts:
+        """Launch one run of a job on what the apps have left of an offer."""
+        if not use.suits_jobs or use.is_full:
             return False
-        use.remaining = use.remaining._replace(pool=launch.left)
-        use.launch_bytes += launch.launch_bytes
-        use.operations.append(_Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((launch.task,))))
-        return True
+        for job_id in self.jobs.waiting():
+            if launch := self.jobs.launch(job_id, use.remaining):
+                use.remaining = use.remaining._replace(pool=launch.left)
+                use.launch_bytes += launch.launch_bytes
+                use.operations.append(_Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((launch.task,))))
+                return True
+            yield
+        use.suits_jobs = False
+        return False
 
     def _accept(self, use: _OfferUse) -> None:
         """Store the instances before the master launches them: a later leader would not know their tasks otherwise."""

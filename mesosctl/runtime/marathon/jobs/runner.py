@@ -260,15 +260,18 @@ class JobRunner:
         if tasks and self._connected:
             self._effects.reconcile(tasks)
 
-    def launch(self, remaining: RemainingOffer) -> JobLaunch | None:
-        """The task of a waiting run that fits this offer. It may be launched once the store has caught up."""
-        for job_id in self._waiting.owners():
-            if self._faults.is_paused(job_id):
-                continue
-            with self._faults.contained(job_id, "launch it"):
-                if launch := self._launch_run(self._entries[job_id], remaining):
-                    self._waiting.end_turn(job_id)
-                    return launch
+    def waiting(self) -> list[str]:
+        """The ids of the jobs that want an offer. The one whose turn it is comes first."""
+        return self._waiting.owners()
+
+    def launch(self, id: str, remaining: RemainingOffer) -> JobLaunch | None:
+        """The task of a job's waiting run, if it fits this offer. It may be launched once the store has caught up."""
+        if id not in self._entries or self._faults.is_paused(id):
+            return None
+        with self._faults.contained(id, "launch it"):
+            if launch := self._launch_run(self._entries[id], remaining):
+                self._waiting.end_turn(id)
+                return launch
         return None
 
     def _launch_run(self, entry: _JobEntry, remaining: RemainingOffer) -> JobLaunch | None:
