@@ -11,5 +11,5 @@ _CERTIFIABLE = re.compile(r"(?=.{1,240}\Z)(?:[a-z0-9](?:[a-z0-9-]*[a-z0-9])?\.)+
 
 def may_order(name: str, domains: Sequence[str]) -> bool:
     """`domains` are the only names to order, if there are any. `*.` stands for every name below a domain."""
-    is_listed = any(name.endswith(each[1:]) if each[0] == "*" else name == each for each in domains)
+    is_listed = any(name.endswith(domain[1:]) if domain[0] == "*" else name == domain for domain in domains)
     return bool(_CERTIFIABLE.fullmatch(name)) and (is_listed or not domains)

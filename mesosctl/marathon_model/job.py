@@ -100,7 +100,7 @@ class JobSpec(msgspec.Struct, frozen=True):
     @property
     def schedule(self) -> JobSchedule | None:
         """The schedule, if there is one and it is enabled."""
-        return next((each for each in self.schedules if each.enabled), None)
+        return next((schedule for schedule in self.schedules if schedule.enabled), None)
 
 
 def job_path(id: str) -> str:
@@ -126,8 +126,8 @@ def app_form(job: JobSpec) -> dict[str, Any]:
     form = {name: run[name] for name in same.split() if name in run}
     form |= {"id": job_path(job.id), "labels": job.labels, "fetch": run["artifacts"], "portDefinitions": []}
     form["constraints"] = [
-        [each.attribute, "IS" if each.operator == "EQ" else each.operator, each.value]
-        for each in job.run.placement.constraints
+        [constraint.attribute, "IS" if constraint.operator == "EQ" else constraint.operator, constraint.value]
+        for constraint in job.run.placement.constraints
     ]
     container = {"type": "MESOS", "volumes": run["volumes"], "portMappings": []}
     if job.run.docker:

@@ -63,8 +63,8 @@ class _Enumerations:
             if isinstance(kind, msgspec.inspect.LiteralType):
                 self._words |= {str(value).lower(): str(value) for value in kind.values}
             elif isinstance(kind, msgspec.inspect.StructType):
-                found = ((field.encode_name, _in_type(field.type)) for field in kind.fields)
-                self._fields |= {name: each for name, each in found if each}
+                by_field = ((field.encode_name, _in_type(field.type)) for field in kind.fields)
+                self._fields |= {name: enumerations for name, enumerations in by_field if enumerations}
             elif isinstance(kind, msgspec.inspect.VarTupleType):
                 self._items = _in_type(kind.item_type) or None
 
@@ -105,9 +105,9 @@ def _tidy(value: object, depth: int = 0) -> object:
 
 def _place(message: str) -> Violation:
     """msgspec's message in Marathon's words."""
-    found = _MESSAGE.fullmatch(message)
-    assert found is not None
-    what, where = found["what"], found["where"] or "$"
+    parsed = _MESSAGE.fullmatch(message)
+    assert parsed is not None
+    what, where = parsed["what"], parsed["where"] or "$"
     path = re.sub(r"\[(\d+)\]", r"(\1)", where.removeprefix("$").replace("[...]", "")).replace(".", "/")
     if missing := re.fullmatch(r"Object missing required field `(.*)`", what):
         return Violation(f"{path}/{missing[1]}", "error.path.missing")

@@ -229,7 +229,8 @@ class Pod(msgspec.Struct, frozen=True):
     @property
     def constraints(self) -> tuple[Constraint, ...]:
         return tuple(
-            Constraint(each.fieldName, each.operator, each.value) for each in self.scheduling.placement.constraints
+            Constraint(constraint.fieldName, constraint.operator, constraint.value)
+            for constraint in self.scheduling.placement.constraints
         )
 
     @property

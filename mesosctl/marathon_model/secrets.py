@@ -47,7 +47,7 @@ def secret_name_problem(source: str) -> str | None:
     *groups, last = secret_name(source).split("/")
     if len(secret_name(source)) > _LONGEST_NAME:
         return f"may have at most {_LONGEST_NAME} characters"
-    if not _LAST_PART.fullmatch(last) or not all(each.strip(".") and well_formed(f"/{each}") for each in groups):
+    if not _LAST_PART.fullmatch(last) or not all(group.strip(".") and well_formed(f"/{group}") for group in groups):
         return "must look like shop/db-password: the id of a group, then a name of letters, digits and . _ -"
     return None
 
@@ -59,7 +59,7 @@ def may_use_secret(id: str, source: str) -> bool:
 
 def secret_sources(spec: RunSpec) -> Iterator[tuple[str, str]]:
     """The place of each source in a definition, with its name in the store."""
-    return ((f"/secrets({local})/source", secret_name(each.source)) for local, each in spec.secrets.items())
+    return ((f"/secrets({local})/source", secret_name(secret.source)) for local, secret in spec.secrets.items())
 
 
 def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:

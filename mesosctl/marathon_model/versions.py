@@ -91,8 +91,8 @@ def versioned(
         id: versioned(old.groups.get(id) or Group(id), group, version, restart=restart, returned=returned)
         for id, group in new.groups.items()
     }
-    found = _replace(new, apps=apps, pods=pods, groups=groups, version=old.version)
-    return old if found == old and old.version else _replace(found, version=version)
+    candidate = _replace(new, apps=apps, pods=pods, groups=groups, version=old.version)
+    return old if candidate == old and old.version else _replace(candidate, version=version)
 
 
 def _versioned(

@@ -98,7 +98,7 @@ class _Entity(msgspec.Struct, frozen=True):
 
     def _holds(self, value: str) -> bool:
         values = self.values or frozenset()
-        return value in values or any(each.endswith(_BELOW) and value.startswith(each[:-1]) for each in values)
+        return value in values or any(pattern.endswith(_BELOW) and value.startswith(pattern[:-1]) for pattern in values)
 
 
 class Acls(msgspec.Struct, frozen=True):
@@ -171,9 +171,14 @@ def users_of_task(task: TaskInfo, framework: FrameworkInfo) -> list[str]:
     """Return the users that `run_tasks` must allow: Docker's parameter `user` overrides that of the task."""
     containers = (task.container, task.executor and task.executor.container)
     parameters = (
-        each for container in containers if container and container.docker for each in container.docker.parameters
+        parameter
+        for container in containers
+        if container and container.docker
+        for parameter in container.docker.parameters
     )
-    overrides = (each.value.partition(":")[0] for each in parameters if each.key.lstrip("-") in ("user", "u"))
+    overrides = (
+        parameter.value.partition(":")[0] for parameter in parameters if parameter.key.lstrip("-") in ("user", "u")
+    )
     return [user_of_task(task, framework), *overrides]
 
 
@@ -188,7 +193,7 @@ def parse_acls(text: str) -> Acls:
     permissive = given.get("permissive", True)
     if not isinstance(permissive, bool):
         raise ValueError("'permissive' of ACLs is neither true nor false")
-    rules = {action: _rules(action, found) for action, found in given.items() if action != "permissive"}
+    rules = {action: _rules(action, entries) for action, entries in given.items() if action != "permissive"}
     return Acls(text, permissive, rules)
 
 
@@ -196,9 +201,9 @@ def _rules(action: str, given: Any) -> tuple[tuple[_Entity, _Entity], ...]:
     if action not in OBJECTS:
         raise ValueError(f"'{action}' is not an ACL action; use one of {', '.join(sorted(OBJECTS))}")
     names = {"principals", OBJECTS[action]}
-    if not isinstance(given, list) or not all(isinstance(each, dict) and set(each) == names for each in given):
+    if not isinstance(given, list) or not all(isinstance(rule, dict) and set(rule) == names for rule in given):
         raise ValueError(f"'{action}' of ACLs is not a list of objects with 'principals' and '{OBJECTS[action]}'")
-    return tuple((_entity(action, each["principals"]), _entity(action, each[OBJECTS[action]])) for each in given)
+    return tuple((_entity(action, rule["principals"]), _entity(action, rule[OBJECTS[action]])) for rule in given)
 
 
 def _entity(action: str, given: Any) -> _Entity:
@@ -206,7 +211,7 @@ def _entity(action: str, given: Any) -> _Entity:
     if kind in ("ANY", "NONE"):
         return _Entity(None, denies=kind == "NONE")
     values = given.get("values", []) if kind == "SOME" else None
-    if not isinstance(values, list) or not all(isinstance(each, str) for each in values):
+    if not isinstance(values, list) or not all(isinstance(value, str) for value in values):
         raise ValueError(
             f"'{action}' of ACLs: {json.dumps(given)} is neither a list of 'values' nor of the 'type' ANY or NONE"
         )

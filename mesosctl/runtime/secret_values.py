@@ -61,7 +61,7 @@ def redacted(message: M) -> M:
 
 def _redacted_field(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: redacted(each) for key, each in value.items()}
+        return {key: redacted(element) for key, element in value.items()}
     return tuple(map(redacted, value)) if isinstance(value, tuple) else redacted(value)
 
 

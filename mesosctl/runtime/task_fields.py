@@ -74,11 +74,11 @@ def _contradicts_docker(container: ContainerInfo, place: Place) -> bool:
     docker = container.docker
     if docker is None:
         return False
-    published = {(each.host_port, each.container_port) for each in docker.port_mappings}
+    published = {(mapping.host_port, mapping.container_port) for mapping in docker.port_mappings}
     implied = (None, "", BRIDGE_NETWORK) if docker.network is _Network.BRIDGE else (None, "")
     return any(
         (docker.network is not _Network.USER and network.name not in implied)
-        or any((each.host_port, each.container_port) not in published for each in network.port_mappings)
+        or any((mapping.host_port, mapping.container_port) not in published for mapping in network.port_mappings)
         for network in container.network_infos
     )
 
@@ -168,7 +168,7 @@ FIELDS: dict[type[WireMessage], dict[str, FieldRule]] = {
         "port_mappings": _refused_if(
             lambda network, place: (
                 place is not Place.DOCKER
-                and any(each.host_port != each.container_port for each in network.port_mappings)
+                and any(mapping.host_port != mapping.container_port for mapping in network.port_mappings)
             ),
             "a task without an image listens on the ports of its host",
         ),

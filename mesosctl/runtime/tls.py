@@ -125,8 +125,8 @@ def executor_variables(environment: Mapping[str, str]) -> dict[str, str]:
     agent's."""
     settings = _Settings(environment)
     names = (*_FOR_EXECUTORS, *(_IDENTITY if settings.requires_clients else ()))
-    found = {PREFIX + name: settings.text(name) for name in names}
-    return {name: value for name, value in found.items() if value} if settings.enabled else {}
+    variables = {PREFIX + name: settings.text(name) for name in names}
+    return {name: value for name, value in variables.items() if value} if settings.enabled else {}
 
 
 class _Settings:

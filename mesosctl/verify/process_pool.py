@@ -51,12 +51,12 @@ class _Fork(Generic[Item, Found]):
 
     def found(self) -> Found:
         try:
-            found: Found = self.said.recv()
+            result: Found = self.said.recv()
         except EOFError:
             self._process.join()
             raise MesosctlError(f"the process for {self.item} ended with {self._process.exitcode}") from None
         self.end()
-        return found
+        return result
 
     def end(self) -> None:
         self._process.terminate()

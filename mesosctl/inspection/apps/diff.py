@@ -41,9 +41,9 @@ _VALUE_COLUMNS = 60
 _KNOWN = frozenset(
     name
     for module in (fields, forms)
-    for each in vars(module).values()
-    if isinstance(each, type) and issubclass(each, msgspec.Struct)
-    for name in each.__struct_fields__
+    for member in vars(module).values()
+    if isinstance(member, type) and issubclass(member, msgspec.Struct)
+    for name in member.__struct_fields__
 )
 """All fields of the model, also those inside others."""
 _FREE = ("env", "labels", "options", "secrets")

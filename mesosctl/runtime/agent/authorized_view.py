@@ -26,20 +26,22 @@ def authorized_view(agent: Agent, permit: Permit) -> Agent:
 
     Read it at once: the records may change.
     """
-    if permit.acls is None or (permit.acls.permissive and not any(each in permit.acls.rules for each in _ACTIONS)):
+    if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
         return agent
     shown = copy(agent)
     shown.registry = copy(agent.registry)
-    frameworks = (_visible(each, permit) for each in _seen(agent.registry.frameworks.values(), permit))
-    shown.registry.frameworks = {each.id: each for each in frameworks}
-    completed = (_visible(each, permit) for each in _seen(agent.registry.completed_frameworks.values(), permit))
-    shown.registry.completed_frameworks = {each.id: each for each in completed}
+    frameworks = (_visible(framework, permit) for framework in _seen(agent.registry.frameworks.values(), permit))
+    shown.registry.frameworks = {framework.id: framework for framework in frameworks}
+    completed = (
+        _visible(framework, permit) for framework in _seen(agent.registry.completed_frameworks.values(), permit)
+    )
+    shown.registry.completed_frameworks = {framework.id: framework for framework in completed}
     return shown
 
 
 def sees_container(agent: Agent, permit: Permit, executor: ExecutorRecord) -> bool:
-    found = agent.registry.find_container(executor.container_id)
-    return found is not None and permit.allows("view_containers", user_of(*found))
+    owners = agent.registry.find_container(executor.container_id)
+    return owners is not None and permit.allows("view_containers", user_of(*owners))
 
 
 def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
@@ -57,7 +59,9 @@ def app_of(executor: ExecutorRecord) -> str | None:
     command = task and (task.info.command or executor.info.command)
     if task is None or not command or command.environment is None:
         return None
-    app_id = next((each.value for each in command.environment.variables if each.name == "MARATHON_APP_ID"), None)
+    app_id = next(
+        (variable.value for variable in command.environment.variables if variable.name == "MARATHON_APP_ID"), None
+    )
     return app_id if app_id and task.id.startswith(app_id.strip("/").replace("/", "_") + ".") else None
 
 
@@ -91,8 +95,8 @@ def check_container(
     if caller and caller.container_id:
         if caller.container_id != root.value:
             raise Refusal(403, "403 Forbidden.")
-    elif found := agent.registry.find_container(root.value):
-        permit.require(action, [user_of(*found)])
+    elif owners := agent.registry.find_container(root.value):
+        permit.require(action, [user_of(*owners)])
     else:
         permit.require(standalone if standalone and not container_id.parent else action)
 
@@ -131,7 +135,7 @@ def _check_executor_launch(agent: Agent, acls: Acls | None, container_id: Contai
 
 
 def _seen(frameworks: Iterable[FrameworkRecord], permit: Permit) -> Iterable[FrameworkRecord]:
-    return (each for each in frameworks if permit.allows("view_frameworks", each.info.user))
+    return (framework for framework in frameworks if permit.allows("view_frameworks", framework.info.user))
 
 
 def _visible(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
@@ -140,9 +144,9 @@ def _visible(framework: FrameworkRecord, permit: Permit) -> FrameworkRecord:
 
     shown = copy(framework)
     shown.executors = {
-        key: _with_tasks(framework, each, permit) for key, each in framework.executors.items() if seen(each)
+        key: _with_tasks(framework, record, permit) for key, record in framework.executors.items() if seen(record)
     }
-    shown.completed = deque(_with_tasks(framework, each, permit) for each in framework.completed if seen(each))
+    shown.completed = deque(_with_tasks(framework, record, permit) for record in framework.completed if seen(record))
     return shown
 
 

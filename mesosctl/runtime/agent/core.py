@@ -166,8 +166,8 @@ class Agent:
             case agent_protocol.Acknowledge():
                 self.registry.acknowledge(message.framework_id, message.task_id, message.uuid)
             case agent_protocol.ShutdownExecutor():
-                if found := self.registry.find(message.framework_id, message.executor_id):
-                    self._shutdown(found[1])
+                if recipient := self.registry.find(message.framework_id, message.executor_id):
+                    self._shutdown(recipient[1])
             case agent_protocol.ShutdownFramework():
                 self._shutdown_framework(message.framework_id)
             case agent_protocol.SchedulerMessage():
@@ -277,19 +277,19 @@ class Agent:
             self._effects.to_executor(executor.container_id, event)
 
     def _deliver_message(self, message: agent_protocol.SchedulerMessage) -> None:
-        found = self.registry.find(message.framework_id, message.executor_id)
-        if found and found[1].state is ExecutorState.RUNNING:
+        recipient = self.registry.find(message.framework_id, message.executor_id)
+        if recipient and recipient[1].state is ExecutorState.RUNNING:
             self.registry.counters["valid_framework_messages"] += 1
-            self._effects.to_executor(found[1].container_id, events.message(message.data))
+            self._effects.to_executor(recipient[1].container_id, events.message(message.data))
         else:
             self.registry.counters["invalid_framework_messages"] += 1
 
     def _kill(self, framework_id: FrameworkID, task_id: TaskID, kill_policy: KillPolicy | None) -> None:
-        found = self.registry.find_task(framework_id, task_id)
-        if found is None:
+        owners = self.registry.find_task(framework_id, task_id)
+        if owners is None:
             log.warning("Ignoring the kill of unknown task %s", task_id.value)
             return
-        framework, executor = found
+        framework, executor = owners
         if executor.state is ExecutorState.RUNNING:
             self._effects.to_executor(executor.container_id, events.kill(task_id, kill_policy))
         elif executor.state is ExecutorState.REGISTERING:
@@ -408,21 +408,21 @@ class Agent:
     # Containers
 
     def container_launched(self, container_id: str, pid: int) -> None:
-        if found := self.registry.find_container(container_id):
-            found[1].pid = pid
-            self._checkpoint.forked(*found, pid)
+        if owners := self.registry.find_container(container_id):
+            owners[1].pid = pid
+            self._checkpoint.forked(*owners, pid)
 
     def container_failed(self, container_id: str, message: str) -> None:
         """The container could not be launched."""
-        if found := self.registry.find_container(container_id):
+        if owners := self.registry.find_container(container_id):
             self.registry.counters["container_launch_errors"] += 1
-            found[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message)
-            self._ended(*found, status=1 << 8)
+            owners[1].ending = Ending(Reason.REASON_CONTAINER_LAUNCH_FAILED, message)
+            self._ended(*owners, status=1 << 8)
 
     def container_exited(self, container_id: str, status: int) -> None:
         """No process of the container is running any more. `status` is that of waitpid(2)."""
-        if found := self.registry.find_container(container_id):
-            self._ended(*found, status=status)
+        if owners := self.registry.find_container(container_id):
+            self._ended(*owners, status=status)
 
     def _ended(self, framework: FrameworkRecord, executor: ExecutorRecord, status: int) -> None:
         executor.stop_timer()

@@ -19,13 +19,13 @@ def attached_files(agent: Agent, log: str | None) -> dict[str, str]:
     A sandbox has three: its own, that of the latest run of its executor, and the latter below `/frameworks`. `log` is
     None if there is no log file.
     """
-    found = {} if log is None else {LOG: log}
+    attached = {} if log is None else {LOG: log}
     frameworks = (*agent.registry.completed_frameworks.values(), *agent.registry.frameworks.values())
     for framework in frameworks:
         for executor in (*framework.completed, *framework.executors.values()):
             for path in _paths(framework, executor):
-                found[path] = executor.directory
-    return found
+                attached[path] = executor.directory
+    return attached
 
 
 def needed_for(agent: Agent, path: str) -> Needed:

@@ -21,13 +21,13 @@ _PORTS = "[31000-32000]"
 def resources(given: str | None, work_dir: str) -> Resources:
     """Return the resources of this agent. `given`: the flag. Raises ResourcesError, and OSError without `work_dir`."""
     named = Resources.parse(given or "")
-    found = {
+    detected = {
         "cpus": str(os.cpu_count() or 1),
         "mem": str(_left(os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") // _MB, _KEPT_MEMORY_MB)),
         "disk": str(_left(shutil.disk_usage(work_dir).total // _MB, _KEPT_DISK_MB)),
         "ports": _PORTS,
     }
-    missing = [f"{name}:{amount}" for name, amount in found.items() if name not in named.names()]
+    missing = [f"{name}:{amount}" for name, amount in detected.items() if name not in named.names()]
     return named + Resources.parse(";".join(missing))
 
 

@@ -64,12 +64,12 @@ def limits(container_logger: str | None, modules: str | None) -> dict[str, Limit
     if container_logger != LOGGER:
         raise ValueError(f"Unknown container logger '{container_logger}': only '{LOGGER}' is supported")
     try:
-        found = msgspec.json.decode(modules or "{}", type=_Modules)
+        configuration = msgspec.json.decode(modules or "{}", type=_Modules)
     except msgspec.MsgspecError as error:
         raise ValueError(f"Flag 'modules' cannot be read: {error}") from None
     parameters = {
         parameter.key: parameter.value
-        for library in found.libraries
+        for library in configuration.libraries
         for module in library.modules
         if module.name == LOGGER
         for parameter in module.parameters

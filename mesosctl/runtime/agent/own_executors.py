@@ -82,13 +82,13 @@ def _first_child(pid: int) -> int:
 def _files(pid: int) -> Iterable[str]:
     """Return the targets of a process's open files."""
     folder = f"/proc/{pid}/fd"
-    found = []
+    targets = []
     try:
         for name in os.listdir(folder):
             try:
-                found.append(os.readlink(f"{folder}/{name}"))
+                targets.append(os.readlink(f"{folder}/{name}"))
             except OSError:  # closed in between
                 continue
     except OSError:
         pass
-    return found
+    return targets

@@ -153,11 +153,11 @@ async def run(flags: AgentFlags) -> None:
     runner = await serve(app, address.listen_ip, port, secure, drivers.receive, own_executors.has, connections)
     log.info("Agent is listening on %s:%d with %s", address.listen_ip, address.listen_port, info.hostname)
     try:
-        found = await asyncio.to_thread(_take_over, flags, info, reserve, volumes)
-        volumes.recover(found.resources)
-        await asyncio.to_thread(stranded_data.rescue, flags.work_dir, found)
-        _recover(flags, agent, nested, found)
-        recovered["slave/recovery_errors"] = float(found.errors)
+        recovered_state = await asyncio.to_thread(_take_over, flags, info, reserve, volumes)
+        volumes.recover(recovered_state.resources)
+        await asyncio.to_thread(stranded_data.rescue, flags.work_dir, recovered_state)
+        _recover(flags, agent, nested, recovered_state)
+        recovered["slave/recovery_errors"] = float(recovered_state.errors)
         if flags.recover != CLEANUP:
             containers.start()
             containers.withholding.volumes_changed()
@@ -203,7 +203,7 @@ async def _serve(
 ) -> None:
     """Work for the master until a signal ends this, and run the other services of the agent. Raises RefusedError."""
     connection = asyncio.create_task(connect(agent, containers.master))
-    chores = [asyncio.create_task(each) for each in work]
+    chores = [asyncio.create_task(coroutine) for coroutine in work]
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, connection.cancel)

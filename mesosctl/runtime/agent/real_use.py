@@ -28,14 +28,14 @@ async def real_use(
 ) -> Json:
     """With `containers`, also those of executors, and with a `container_id` those directly within them."""
     executors = {
-        each.container_id: each for each in running(agent) if containers and sees_container(agent, permit, each)
+        record.container_id: record for record in running(agent) if containers and sees_container(agent, permit, record)
     }
-    inner = [each for each in nested.running() if each.id.parent and each.id.parent.value in executors]
+    inner = [child for child in nested.running() if child.id.parent and child.id.parent.value in executors]
 
     async def sample() -> tuple[float, tuple[int, int], Mapping[str, ResourceStatistics]]:
         now, ticks = time.monotonic(), _cpu_ticks()
-        by_pid = await asyncio.to_thread(usages_of_processes, [each.pid for each in inner])
-        used = {each.id.value: by_pid[each.pid] for each in inner if each.pid in by_pid}
+        by_pid = await asyncio.to_thread(usages_of_processes, [child.pid for child in inner])
+        used = {child.id.value: by_pid[child.pid] for child in inner if child.pid in by_pid}
         return now, ticks, used | dict(await usage(list(executors.values())))
 
     began, (busy_before, all_before), before = await sample()
@@ -60,7 +60,7 @@ async def real_use(
         "disk_bytes": {"used": disk.used, "total": disk.used + disk.free},
         "containers": [
             *(view(executor, container) for container, executor in executors.items()),
-            *(view(executors[each.id.parent.value], each.id.value) for each in inner if each.id.parent),
+            *(view(executors[child.id.parent.value], child.id.value) for child in inner if child.id.parent),
         ],
     }
 

@@ -110,7 +110,7 @@ class TaskRegistry:
 
     def history(self) -> Iterator[agent_protocol.History]:
         """Report to a new master what has ended here, in messages of a bounded size."""
-        over = tuple(each.info for each in self.completed_frameworks.values() if each.terminating)
+        over = tuple(completed.info for completed in self.completed_frameworks.values() if completed.terminating)
         if over:
             yield agent_protocol.History(over=over)
         ended = self._ended()
@@ -183,13 +183,13 @@ class TaskRegistry:
         self.counters[state.lower().replace("task_", "tasks_")] += 1
 
     def acknowledge(self, framework_id: FrameworkID, task_id: TaskID, acknowledged: bytes) -> None:
-        found = self.find_task(framework_id, task_id)
-        if found and self.updates.awaits(framework_id, task_id, acknowledged):
-            self._checkpoint.acknowledged(*found, task_id.value, acknowledged)
+        owners = self.find_task(framework_id, task_id)
+        if owners and self.updates.awaits(framework_id, task_id, acknowledged):
+            self._checkpoint.acknowledged(*owners, task_id.value, acknowledged)
         status = self.updates.acknowledge(framework_id, task_id, acknowledged)
-        if status is None or status.state not in TERMINAL or found is None:
+        if status is None or status.state not in TERMINAL or owners is None:
             return
-        framework, executor = found
+        framework, executor = owners
         executor.completed.append(executor.terminated.pop(task_id.value))
         self.retire_if_done(framework, executor)
 

@@ -75,9 +75,9 @@ class VolumeApi:
 
     async def _list(self, request: web.Request) -> Json:
         permit = permit_of(request)
-        volumes = [each for each in self._volumes() if permit.allows("view_roles", role_of(each))]
-        entries = [each for each in self._entries() if permit.allows("view_roles", role_of(each.record.volume))]
-        live, trashed = [self._live_view(each) for each in volumes], [self._entry_view(each) for each in entries]
+        volumes = [volume for volume in self._volumes() if permit.allows("view_roles", role_of(volume))]
+        entries = [kept for kept in self._entries() if permit.allows("view_roles", role_of(kept.record.volume))]
+        live, trashed = [self._live_view(volume) for volume in volumes], [self._entry_view(kept) for kept in entries]
         sizes: dict[str, int] = {}
 
         def measure() -> None:
@@ -146,7 +146,7 @@ class VolumeApi:
         return web.json_response({})
 
     def _entries(self) -> list[Entry]:
-        return [each for each in self._keeper.trash.entries(EntryState.KEPT) if each.path.exists()]
+        return [entry for entry in self._keeper.trash.entries(EntryState.KEPT) if entry.path.exists()]
 
     def _entry(self, id: str, permit: Permit) -> Entry:
         entries = self._entries() + self._keeper.trash.entries(EntryState.RECEIVING)
@@ -195,8 +195,8 @@ class VolumeApi:
         users = []
         for _, executor in self._agent.registry.executors():
             ended = (*executor.terminated.values(), *executor.completed) if executor.is_command else ()
-            resources = (*executor.resources(), *(each for task in ended for each in task.info.resources))
-            ids = {persistence_id(each) for each in resources if is_volume(each)}
+            resources = (*executor.resources(), *(resource for task in ended for resource in task.info.resources))
+            ids = {persistence_id(resource) for resource in resources if is_volume(resource)}
             if executor.state is not ExecutorState.TERMINATED and persistence_id(volume) in ids:
                 users.append(executor.id)
         return users

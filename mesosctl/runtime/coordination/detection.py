@@ -79,7 +79,7 @@ async def leader_at(session: ZooKeeperSession, path: str, *, watch: bool) -> Mas
 def candidates(names: list[str]) -> list[str]:
     """Return the names of candidates among the children of the path, the leader's first."""
     numbered = [(name.removeprefix(LABEL), name) for name in names if name.startswith(LABEL)]
-    return [name for number, name in sorted((each for each in numbered if each[0].isdecimal()), key=_number)]
+    return [name for number, name in sorted((pair for pair in numbered if pair[0].isdecimal()), key=_number)]
 
 
 def _number(numbered: tuple[str, str]) -> int:
@@ -129,12 +129,14 @@ async def _resolve(address: HostPort) -> MasterInfo:
     """Return the master at an address, once its name can be resolved."""
     while True:
         try:
-            found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+            address_infos = await asyncio.get_running_loop().getaddrinfo(
+                address.host, address.port, type=socket.SOCK_STREAM
+            )
             break
         except OSError as error:
             log.warning("Cannot look up the master %s: %s", address, error)
             await asyncio.sleep(RETRY_SECONDS)
-    ip = str(min(found, key=_prefer_ipv4)[4][0])
+    ip = str(min(address_infos, key=_prefer_ipv4)[4][0])
     return MasterInfo(
         id="",
         ip=ip_number(ip),

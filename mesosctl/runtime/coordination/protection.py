@@ -87,14 +87,14 @@ class Protection:
             await asyncio.sleep(RETRY_SECONDS)
 
     async def _open_candidates(self) -> list[str]:
-        found = []
+        open_names = []
         for name in candidates(await self._session.children(self._election)):
             try:
                 if await self._session.is_open(f"{self._election}/{name}"):
-                    found.append(name)
+                    open_names.append(name)
             except NoNodeError:
                 continue  # it ended in between
-        return found
+        return open_names
 
     async def _protect(self, path: str, acl: list[ACL]) -> None:
         """Protect a node, after those below it, including those that were created in the meantime."""
@@ -104,7 +104,7 @@ class Protection:
             while (new := sorted(set(await self._session.children(path)) - done)) or not is_protected:
                 below = [(f"{path}/{name}", self._acl_below(path, name)) for name in new]
                 for start in range(0, len(below), AT_ONCE):
-                    await asyncio.gather(*(self._protect(*each) for each in below[start : start + AT_ONCE]))
+                    await asyncio.gather(*(self._protect(*child) for child in below[start : start + AT_ONCE]))
                 done.update(new)
                 if not is_protected:
                     await self._session.set_acl(path, acl)

@@ -135,11 +135,11 @@ class ZooKeeperStorage:
         for path in map(self._node, changes):
             while True:
                 try:
-                    found = await self._session.exists(path)
+                    stat = await self._session.exists(path)
                     break
                 except ConnectionLoss:
                     await asyncio.sleep(RETRY_SECONDS)
-            (self._present.discard if found is None else self._present.add)(path)
+            (self._present.discard if stat is None else self._present.add)(path)
 
     async def _commit(self, operations: Iterable[Operation]) -> None:
         """Raises DeposedError if the first operation, which checks a version, fails."""
@@ -158,7 +158,7 @@ class ZooKeeperStorage:
 
     async def _make_shards(self) -> None:
         present = set(await self._session.children(self._root))
-        missing = [f"{self._root}/{_shard_name(each)}" for each in range(SHARDS) if _shard_name(each) not in present]
+        missing = [f"{self._root}/{_shard_name(shard)}" for shard in range(SHARDS) if _shard_name(shard) not in present]
         if missing:
             make = [methodcaller("create", path, b"", acl=self._protection.acl) for path in missing]
             await self._commit([self._guard, *make])

@@ -73,7 +73,7 @@ class Seldom(logging.Filter):
             return True
         now, text = self._monotonic(), record.getMessage()
         with self._lock:
-            self._told = {each: at for each, at in self._told.items() if now - at < REPEAT_SECONDS}
+            self._told = {message: at for message, at in self._told.items() if now - at < REPEAT_SECONDS}
             is_new = text not in self._told
             self._told.setdefault(text, now)
         return is_new
@@ -115,7 +115,7 @@ def _handler(seconds: float, context: ssl.SSLContext | None) -> Any:
 
     def select(readers: list[Any], writers: list[Any], errors: list[Any], timeout: float | None = None) -> Any:
         # One TLS record can hold several answers. The kernel knows nothing of those that OpenSSL has read already.
-        decrypted = [each for each in readers if isinstance(each, ssl.SSLSocket) and each.pending()]
+        decrypted = [reader for reader in readers if isinstance(reader, ssl.SSLSocket) and reader.pending()]
         return (decrypted, [], []) if decrypted else select_plain(readers, writers, errors, timeout)
 
     handler.create_connection = connect
@@ -205,8 +205,8 @@ class ZooKeeperSession:
 
     async def get(self, path: str) -> tuple[bytes, ZnodeStat]:
         """Return the content and the state of a node. Raises NoNodeError."""
-        found: tuple[bytes, ZnodeStat] = await self._wait(self._client.get_async(path))
-        return found
+        data_and_stat: tuple[bytes, ZnodeStat] = await self._wait(self._client.get_async(path))
+        return data_and_stat
 
     async def get_many(self, paths: Sequence[str]) -> list[bytes]:
         """Return the contents of nodes, with one request. Raises NoNodeError.
@@ -247,7 +247,7 @@ class ZooKeeperSession:
     async def is_open(self, path: str) -> bool:
         """Check whether everybody may change this node or what is below it. Raises NoNodeError."""
         acl, _ = await self._wait(self._client.get_acls_async(path))
-        return any(each.id.scheme == "world" and each.perms & ~Permissions.READ for each in acl)
+        return any(entry.id.scheme == "world" and entry.perms & ~Permissions.READ for entry in acl)
 
     async def set_acl(self, path: str, acl: list[ACL]) -> None:
         """Raises NoNodeError, and NoAuthError for a node of somebody else."""

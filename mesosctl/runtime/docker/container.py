@@ -69,11 +69,11 @@ class DockerContainer:
         try:
             await _first(attached.wait(), output)
             await self._engine.start(name)
-            found = await self._inspect()
-            self._stop_signal = found["Config"].get("StopSignal") or self._stop_signal
-            variables = found["Config"].get("Env") or ()
-            found["Config"]["Env"] = [each for each in variables if each.partition("=")[0] not in secrets]
-            about = _started(found)
+            details = await self._inspect()
+            self._stop_signal = details["Config"].get("StopSignal") or self._stop_signal
+            variables = details["Config"].get("Env") or ()
+            details["Config"]["Env"] = [variable for variable in variables if variable.partition("=")[0] not in secrets]
+            about = _started(details)
             networks = about.container_status.network_infos
             self.address = networks[0].ip_addresses[0].ip_address if networks else None
             started(about)
@@ -102,8 +102,8 @@ class DockerContainer:
             )
         except EngineError as error:
             with suppress(EngineError):
-                found = await self._engine.inspect(self._place.name)
-                if found is None or not found["State"]["Running"]:
+                details = await self._engine.inspect(self._place.name)
+                if details is None or not details["State"]["Running"]:
                     await (
                         asyncio.Event().wait()
                     )  # its end is about to be reported; no check result may come before that
@@ -112,17 +112,17 @@ class DockerContainer:
     async def _end(self) -> Ended:
         """Return the exit of the container. The engine may learn a moment later that it ran out of memory."""
         for _ in range(_MEMORY_TRIES):
-            found = await self._inspect()
-            if found["State"]["ExitCode"] != _KILLED or self._signalled or found["State"].get("OOMKilled"):
+            details = await self._inspect()
+            if details["State"]["ExitCode"] != _KILLED or self._signalled or details["State"].get("OOMKilled"):
                 break
             await asyncio.sleep(_MEMORY_SECONDS)
-        return _ended(found)
+        return _ended(details)
 
     async def _inspect(self) -> Json:
-        found = await self._engine.inspect(self._place.name)
-        if found is None:
+        details = await self._engine.inspect(self._place.name)
+        if details is None:
             raise EngineError(f"The container {self._place.name} is gone")
-        return found
+        return details
 
     async def _wait(self) -> None:
         """Wait until the container has ended, even if the engine is away for a while."""

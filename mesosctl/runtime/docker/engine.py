@@ -55,9 +55,11 @@ class Engine:
     async def ping(self) -> None:
         """Negotiate the version of the API. Raises EngineError if no engine answers."""
         async with self._send("GET", "/_ping") as answer:
-            found = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
-        self._version = min(NEWEST, (int(found[1]), int(found[2]))) if found else NEWEST
-        self._limits_files = found is not None and (int(found[1]), int(found[2])) >= open_files.LOWERED_SINCE
+            api_version = re.fullmatch(r"(\d+)\.(\d+)", answer.headers.get("Api-Version", ""))
+        self._version = min(NEWEST, (int(api_version[1]), int(api_version[2]))) if api_version else NEWEST
+        self._limits_files = (
+            api_version is not None and (int(api_version[1]), int(api_version[2])) >= open_files.LOWERED_SINCE
+        )
 
     async def log_driver(self) -> str:
         """Return the logging driver of containers that name none."""
@@ -80,7 +82,7 @@ class Engine:
 
     async def images_in_use(self) -> set[str]:
         """Return the ids of the images of all containers, running or not."""
-        return {each["ImageID"] for each in await self._call("GET", "/containers/json", {"all": "1"})}
+        return {container["ImageID"] for container in await self._call("GET", "/containers/json", {"all": "1"})}
 
     async def remove_image(self, reference: str) -> None:
         """Remove a name, and with the last one its image. Never forces. Does nothing if it does not exist."""
@@ -129,8 +131,8 @@ class Engine:
 
     async def inspect(self, name: str) -> Json | None:
         """Return everything about a container, or None if it does not exist."""
-        found: Json | None = await self._maybe("GET", f"/containers/{name}/json")
-        return found
+        details: Json | None = await self._maybe("GET", f"/containers/{name}/json")
+        return details
 
     async def wait(self, name: str) -> int:
         """Return the exit status of a container, as soon as it has ended."""
@@ -152,9 +154,9 @@ class Engine:
 
         Memory and swap together have a limit as well, which must not be below that of memory. It grows in proportion.
         """
-        if (found := await self.inspect(name)) is None:
+        if (details := await self.inspect(name)) is None:
             return
-        memory, both = found["HostConfig"].get("Memory") or 0, found["HostConfig"].get("MemorySwap") or 0
+        memory, both = details["HostConfig"].get("Memory") or 0, details["HostConfig"].get("MemorySwap") or 0
         if "Memory" in resources and both >= 0:
             factor = both / memory if memory and both else _SWAP_FACTOR
             resources = {**resources, "MemorySwap": int(resources["Memory"] * factor)}
@@ -164,14 +166,14 @@ class Engine:
     async def labelled(self, label: str) -> list[Json]:
         """Return the summaries of all containers with a label `name=value`, running or not."""
         filters = json.dumps({"label": [label]})
-        found: list[Json] = await self._call("GET", "/containers/json", {"all": "1", "filters": filters})
-        return found
+        containers: list[Json] = await self._call("GET", "/containers/json", {"all": "1", "filters": filters})
+        return containers
 
     async def stats(self, name: str) -> Json | None:
         """Return one sample of a container's usage, or None if it does not exist."""
         query = {"stream": "false", "one-shot": "true"}
-        found: Json | None = await self._maybe("GET", f"/containers/{name}/stats", query)
-        return found
+        statistics: Json | None = await self._maybe("GET", f"/containers/{name}/stats", query)
+        return statistics
 
     async def output(self, name: str, *, tty: bool, ready: Callable[[], None]) -> AsyncIterator[tuple[int, bytes]]:
         """Yield the output of a container (STDOUT or STDERR), from before its start to its end.

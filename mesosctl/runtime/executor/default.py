@@ -192,7 +192,7 @@ def task_command(task: TaskInfo) -> CommandInfo:
 def task_container(task: TaskInfo) -> ContainerInfo | None:
     """Return the container of a task. Its persistent volumes are in the executor's sandbox, and their paths relative
     to it."""
-    volumes = tuple(_seen_from(each) for each in task.resources if each.disk and each.disk.volume)
+    volumes = tuple(_seen_from(resource) for resource in task.resources if resource.disk and resource.disk.volume)
     if not volumes:
         return task.container
     container = task.container or ContainerInfo(type=ContainerInfo.Type.MESOS)

@@ -192,8 +192,8 @@ class DefaultExecutor:
         group = member.group
         if member.life.state in _FAILURES and not group.is_ending:
             group.is_ending = True
-            for each in group.members:
-                each.life.kill(each.life.grace_seconds)
+            for sibling in group.members:
+                sibling.life.kill(sibling.life.grace_seconds)
         self._stop_if_done()
 
     def _kill(self, task_id: str, policy: KillPolicy | None) -> None:

@@ -186,8 +186,8 @@ def _become_executor(request: SpawnRequest, inherited: list[socket.socket]) -> N
         signal.set_wakeup_fd(-1)
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-        for each in inherited:
-            each.close()
+        for inherited_socket in inherited:
+            inherited_socket.close()
         with directory_in_sandbox(request.directory) as sandbox:
             os.chdir(sandbox)
         for number, name in ((1, "stdout"), (2, "stderr")):

@@ -98,7 +98,7 @@ class _Redirects(urllib.request.HTTPRedirectHandler):
 
 def _is_same_server(before: str, after: str) -> bool:
     old, new = urlsplit(before), urlsplit(after)
-    services = [(each.scheme, each.port or _PORTS.get(each.scheme)) for each in (old, new)]
+    services = [(url.scheme, url.port or _PORTS.get(url.scheme)) for url in (old, new)]
     return old.hostname == new.hostname and (services[0] == services[1] or services == [("http", 80), ("https", 443)])
 
 

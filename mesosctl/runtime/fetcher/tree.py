@@ -123,7 +123,7 @@ class SandboxTree:
                 followed += 1
                 if target.startswith("/") or followed > _MOST_LINKS:
                     raise _leads_out(name)
-                waiting += [each for each in reversed(target.split("/")) if each not in ("", ".")]
+                waiting += [component for component in reversed(target.split("/")) if component not in ("", ".")]
         return os.path.join(self._root, *resolved)
 
     def _clear(self, path: str, name: str) -> None:

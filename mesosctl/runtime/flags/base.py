@@ -151,8 +151,8 @@ class Flags:
         """All flags with effect, by name."""
         return {
             name: replace(declaration, name=name)
-            for each in reversed(cls.__mro__)
-            for name, declaration in vars(each).items()
+            for base in reversed(cls.__mro__)
+            for name, declaration in vars(base).items()
             if isinstance(declaration, Declaration)
         }
 
@@ -203,7 +203,7 @@ def load(flags: type[F], arguments: Sequence[str], environment: Mapping[str, str
     for name, ignored_values in flags.ACCEPTED_VALUES.items():
         listed = (part.strip() for part in (values[name] or "").split(","))
         warnings += [
-            ignored_values[each].warning(f"'{each}' in flag '{name}'") for each in listed if each in ignored_values
+            ignored_values[item].warning(f"'{item}' in flag '{name}'") for item in listed if item in ignored_values
         ]
     return flags(accepted, values), warnings
 

@@ -342,4 +342,4 @@ class MarathonFlags(Flags):
 
     @property
     def features(self) -> tuple[str, ...]:
-        return tuple(sorted(each.strip() for each in (self.enable_features or "").split(",") if each.strip()))
+        return tuple(sorted(feature.strip() for feature in (self.enable_features or "").split(",") if feature.strip()))

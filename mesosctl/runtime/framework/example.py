@@ -108,7 +108,7 @@ class Commands:
 
 
 def _total(offer: Offer, name: str) -> float:
-    return sum(each.scalar.value for each in offer.resources if each.name == name and each.scalar)
+    return sum(resource.scalar.value for resource in offer.resources if resource.name == name and resource.scalar)
 
 
 def _task(job: Job, agent_id: AgentID) -> TaskInfo:

@@ -109,8 +109,8 @@ class Executor:
             case _:
                 if event.subscribed:
                     self._reports.subscribed()
-                if found := event.subscribed or event.kill or event.message:
-                    self._tell(found)
+                if payload := event.subscribed or event.kill or event.message:
+                    self._tell(payload)
 
     def disconnected(self) -> None:
         """Tasks keep running, and statuses wait."""

@@ -40,10 +40,10 @@ def view_route(path: str, view: Callable[[web.Request], object]) -> web.RouteDef
 
     async def handler(request: web.Request) -> web.StreamResponse:
         with without_collection():
-            found = view(request)
-            answer = None if isawaitable(found) else as_json(request, found)
-        if isawaitable(found):
-            answer = as_json(request, await found)
+            content = view(request)
+            answer = None if isawaitable(content) else as_json(request, content)
+        if isawaitable(content):
+            answer = as_json(request, await content)
         assert answer is not None
         return await long_response(request, *answer)
 
@@ -54,9 +54,9 @@ def with_older_names(routes: Iterable[web.RouteDef], *paths: str) -> list[web.Ro
     """Return the routes, adding for these paths the names that they had before Mesos 1.8: `/state.json`."""
     present = [*routes]
     older = (
-        web.RouteDef(each.method, f"{each.path}.json", each.handler, each.kwargs)
-        for each in present
-        if each.path in paths
+        web.RouteDef(route.method, f"{route.path}.json", route.handler, route.kwargs)
+        for route in present
+        if route.path in paths
     )
     return [*present, *older]
 
@@ -86,7 +86,7 @@ def common_routes(context: CommonContext) -> list[web.RouteDef]:
         view_route("/system/stats.json", lambda request: system_stats()),
         web.route(hdrs.METH_ANY, "/logging/toggle", toggle),
         routing_table_route(),
-        *with_older_names(files, *(each.path for each in files)),
+        *with_older_names(files, *(route.path for route in files)),
     ]
 
 

@@ -191,7 +191,7 @@ class Connections:
 
 
 def _past_grace(connections: list[_Anonymous]) -> list[_Anonymous]:
-    return [each for each in connections if time.monotonic() - each.opened >= GRACE_SECONDS]
+    return [connection for connection in connections if time.monotonic() - connection.opened >= GRACE_SECONDS]
 
 
 def _descriptor(transport: asyncio.BaseTransport | None) -> int:

@@ -22,10 +22,10 @@ Secrets = Mapping[str, tuple[str, ...]]
 def read_credentials(path: str) -> Secrets:
     """Read the file of `--credentials` or `--http_credentials`. Raises ValueError."""
     text = _read(path)
-    found = _from_json(path, text).credentials if text.startswith("{") else _from_lines(path, text)
+    credentials = _from_json(path, text).credentials if text.startswith("{") else _from_lines(path, text)
     secrets: dict[str, tuple[str, ...]] = {}
-    for each in found:
-        secrets[each.principal] = (*secrets.get(each.principal, ()), each.secret or "")
+    for credential in credentials:
+        secrets[credential.principal] = (*secrets.get(credential.principal, ()), credential.secret or "")
     return secrets
 
 
@@ -33,10 +33,10 @@ def read_credential(path: str) -> Credential:
     """Read the only credential in the file of an agent's `--credential`. Raises ValueError."""
     text = _read(path)
     if not text.startswith("{"):
-        found = _from_lines(path, text)
-        if len(found) != 1:
+        credentials = _from_lines(path, text)
+        if len(credentials) != 1:
             raise ValueError(f"Expecting only one credential in '{path}'")
-        return found[0]
+        return credentials[0]
     try:
         return decode(Credential, text.encode())
     except ValueError:
@@ -80,11 +80,11 @@ def _from_json(path: str, text: str) -> Credentials:
 
 
 def _from_lines(path: str, text: str) -> list[Credential]:
-    found = []
+    credentials = []
     for number, line in enumerate(text.splitlines(), 1):
         words = line.split()
         if words and len(words) != 2:
             raise ValueError(f"Invalid credential format at line {number} of '{path}': expecting 'principal secret'")
         if words:
-            found.append(Credential(principal=words[0], secret=words[1]))
-    return found
+            credentials.append(Credential(principal=words[0], secret=words[1]))
+    return credentials

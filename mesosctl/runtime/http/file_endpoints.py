@@ -28,11 +28,11 @@ _PLAIN = re.compile(r"[A-Za-z0-9._-]+")
 
 def file_routes(files: Files) -> list[web.RouteDef]:
     handlers = {"browse": _browse, "read": _read, "download": _download, "debug": _debug}
-    return [web.route(hdrs.METH_ANY, f"/files/{name}", partial(each, files)) for name, each in handlers.items()]
+    return [web.route(hdrs.METH_ANY, f"/files/{name}", partial(handler, files)) for name, handler in handlers.items()]
 
 
 async def _browse(files: Files, request: web.Request) -> web.StreamResponse:
-    return json_response(request, [_view(each) for each in files.browse(_path(request), permit_of(request))])
+    return json_response(request, [_view(file_info) for file_info in files.browse(_path(request), permit_of(request))])
 
 
 async def _read(files: Files, request: web.Request) -> web.StreamResponse:

@@ -57,12 +57,12 @@ class Files:
 
     def browse(self, path: str, permit: Permit = ANYTHING) -> list[FileInfo]:
         """Return the entries of a directory, by name, or none for a file. Raises Refusal (400, 403, 404)."""
-        found = self._resolve(path, permit)
-        if not os.path.isdir(found.path):
+        resolved = self._resolve(path, permit)
+        if not os.path.isdir(resolved.path):
             return []
         try:
-            with directory_in_sandbox(found.root, os.path.relpath(found.path, found.root)) as directory:
-                return list(_entries(directory, path, found.root))
+            with directory_in_sandbox(resolved.root, os.path.relpath(resolved.path, resolved.root)) as directory:
+                return list(_entries(directory, path, resolved.root))
         except OSError as error:
             raise Refusal(400, f"Failed to list '{path}': {error.strerror}.\n") from None
 
@@ -79,12 +79,14 @@ class Files:
     @contextmanager
     def open(self, path: str, purpose: str, permit: Permit = ANYTHING) -> Iterator[int]:
         """Open a regular file, and yield its descriptor. Raises Refusal (400, 403, 404)."""
-        found = self._resolve(path, permit)
-        if os.path.isdir(found.path):
+        resolved = self._resolve(path, permit)
+        if os.path.isdir(resolved.path):
             raise Refusal(400, f"Cannot {purpose} a directory.\n")
-        base = os.path.dirname(found.root) if found.path == found.root else found.root  # a log is attached itself
+        base = (
+            os.path.dirname(resolved.root) if resolved.path == resolved.root else resolved.root
+        )  # a log is attached itself
         try:
-            file = open_in_sandbox(base, os.path.relpath(found.path, base), os.O_RDONLY)
+            file = open_in_sandbox(base, os.path.relpath(resolved.path, base), os.O_RDONLY)
         except OSError as error:
             if error.errno in _NOT_A_FILE:
                 raise _inaccessible(path) from None

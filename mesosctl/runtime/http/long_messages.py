@@ -47,8 +47,8 @@ async def _protobuf(message: WireMessage) -> Parts:
             await prepare(field.type, MediaType.PROTOBUF)
             parts += await value.written(partial(_entries, field.number))
         elif _is_long(value):
-            for each in value if isinstance(value, tuple) else (value,):
-                inner = await _protobuf(each)
+            for element in value if isinstance(value, tuple) else (value,):
+                inner = await _protobuf(element)
                 parts += (head(field.number, length(inner)), *inner)
         else:
             short[field.name] = value
@@ -69,4 +69,4 @@ def _is_long(value: object) -> bool:
 def _entries(number: int, entries: list[Any]) -> bytes:
     """Encode the messages of a list, the field `number` of another message."""
     encoded = (encode(entry, MediaType.PROTOBUF) for entry in entries)
-    return b"".join(part for each in encoded for part in (head(number, len(each)), each))
+    return b"".join(part for encoded_entry in encoded for part in (head(number, len(encoded_entry)), encoded_entry))

@@ -70,8 +70,8 @@ def _identifiers(given: object) -> Iterator[str]:
     if isinstance(given, ContainerID):
         yield ".".join([*_identifiers(given.parent), given.value])
     elif isinstance(given, tuple):
-        for each in given:
-            yield from _identifiers(each)
+        for element in given:
+            yield from _identifiers(element)
     elif isinstance(given, WireMessage):
         for name in given.__struct_fields__:
             value = getattr(given, name)
@@ -99,12 +99,12 @@ async def write(
         parts = await shared.parts(key, lambda: shown_to(permit, answer()), partial(message_parts, media=media))
         return await long_response(request, parts, media.value)
     with without_collection():
-        found = shown_to(permit, answer())
-    if isawaitable(found):
-        found = await found
-    if isinstance(found, int):
-        return empty_response(found)
-    return await long_response(request, await message_parts(found, media), media.value)
+        outcome = shown_to(permit, answer())
+    if isawaitable(outcome):
+        outcome = await outcome
+    if isinstance(outcome, int):
+        return empty_response(outcome)
+    return await long_response(request, await message_parts(outcome, media), media.value)
 
 
 class CommonContext(Protocol):
@@ -159,8 +159,8 @@ def common_functions(api: ModuleType) -> dict[Any, Any]:
         return 200
 
     def list_files(context: CommonContext, call: Any) -> Any:
-        found = CommonResponse.ListFiles(tuple(context.files.browse(call.list_files.path, context.permit)))
-        return response(type=kind.LIST_FILES, list_files=found)
+        listing = CommonResponse.ListFiles(tuple(context.files.browse(call.list_files.path, context.permit)))
+        return response(type=kind.LIST_FILES, list_files=listing)
 
     def read_file(context: CommonContext, call: Any) -> Any:
         wanted = call.read_file

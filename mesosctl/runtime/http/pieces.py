@@ -40,7 +40,7 @@ class Listed(Protocol):
 
 
 def at_once(view: Callable[[T], object], items: Iterable[T]) -> list[object]:
-    return [view(each) for each in items]
+    return [view(item) for item in items]
 
 
 def batches(items: Sequence[T], size: int) -> Iterator[Sequence[T]]:
@@ -58,7 +58,7 @@ async def in_turn(act: Callable[[], R]) -> R:
 
 async def in_turns(act: Callable[[T], R], items: Iterable[T]) -> list[R]:
     """Apply `act` to each item, and let other tasks run in between. The items must not change meanwhile."""
-    return [each async for piece in _pieces(map(act, items)) for each in piece]
+    return [result async for piece in _pieces(map(act, items)) for result in piece]
 
 
 async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
@@ -68,14 +68,14 @@ async def _pieces(steps: Iterable[R]) -> AsyncIterator[list[R]]:
 
     def go_on() -> list[R]:
         nonlocal ended
-        found = []
+        piece = []
         end = time.monotonic() + PIECE_SECONDS
-        for each in rest:
-            found.append(each)
+        for item in rest:
+            piece.append(item)
             if time.monotonic() >= end:
-                return found
+                return piece
         ended = True
-        return found
+        return piece
 
     while not ended:
         yield await in_turn(go_on)
@@ -118,12 +118,12 @@ async def json_parts(value: object) -> Parts:
         first, *others = msgspec.json.encode(value, enc_hook=leave_out).split(_GAP)
 
     def rest() -> Iterator[bytes]:
-        for each, after in zip(lists, others, strict=True):
+        for later, after in zip(lists, others, strict=True):
             comma = b"["
-            for entries in each.parts(lambda found: msgspec.json.encode(found)[1:-1]):
+            for entries in later.parts(lambda found: msgspec.json.encode(found)[1:-1]):
                 yield comma + entries
                 comma = b","
-            yield (b"]" if len(each) else b"[]") + after
+            yield (b"]" if len(later) else b"[]") + after
 
     return [first, *[b"".join(piece) async for piece in _pieces(rest())]] if lists else [first]
 
@@ -152,8 +152,8 @@ class Shared:
             await asyncio.wait([before])
         self._running[key] = self._next[key]
         try:
-            found = await in_turn(partial(self._begin, key, view))
-            return await write(await found if isawaitable(found) else found)
+            content = await in_turn(partial(self._begin, key, view))
+            return await write(await content if isawaitable(content) else content)
         finally:
             del self._running[key]
 

@@ -70,7 +70,7 @@ class Exposition:
 
 def of_mesos(metrics: Mapping[str, float]) -> str:
     """Write the metrics of a master or agent, which have Mesos' names, in the text format."""
-    found = Exposition()
+    exposition = Exposition()
     for path, value in metrics.items():
         match = next(filter(None, (pattern.fullmatch(path) for pattern in _LABELLED)), None)
         labels = match.groupdict() if match else {}
@@ -83,5 +83,5 @@ def of_mesos(metrics: Mapping[str, float]) -> str:
         if "framework" in labels:
             labels["framework"] = unquote(labels["framework"])
         kind, suffix = ("counter", "_total") if _COUNTERS.fullmatch(path) else ("gauge", "")
-        found.add(f"mesos_{name}{suffix}", value, kind, f"{about} in /metrics/snapshot", labels)
-    return found.text()
+        exposition.add(f"mesos_{name}{suffix}", value, kind, f"{about} in /metrics/snapshot", labels)
+    return exposition.text()

@@ -21,11 +21,11 @@ class TolerantPaths(web.PlainResource):
     @cached_property
     def _plain(self) -> dict[str, list[web.PlainResource]]:
         """Return the routes without parameters, except `/` itself."""
-        found: dict[str, list[web.PlainResource]] = {}
-        for each in self._router.resources():
-            if isinstance(each, web.PlainResource) and each.canonical != "/":
-                found.setdefault(each.canonical, []).append(each)
-        return found
+        by_path: dict[str, list[web.PlainResource]] = {}
+        for resource in self._router.resources():
+            if isinstance(resource, web.PlainResource) and resource.canonical != "/":
+                by_path.setdefault(resource.canonical, []).append(resource)
+        return by_path
 
     async def resolve(self, request: web.Request) -> tuple[web.UrlMappingMatchInfo | None, set[str]]:
         path = tidy(request.rel_url.raw_path)
@@ -40,9 +40,11 @@ class TolerantPaths(web.PlainResource):
             for beginning in reversed([*accumulate(f"/{step}" for step in path.split("/")[1 : depth + 1])]):
                 shorter = _for_path(request, beginning)
                 if candidates := self._plain.get(shorter.rel_url.path):
-                    found = [await each.resolve(shorter) for each in candidates]  # one resource for each set of methods
-                    answer = next((match for match, _ in found if match is not None), None)
-                    return answer, set[str]().union(*(allowed for _, allowed in found))
+                    resolutions = [
+                        await resource.resolve(shorter) for resource in candidates
+                    ]  # one resource for each set of methods
+                    answer = next((match for match, _ in resolutions if match is not None), None)
+                    return answer, set[str]().union(*(allowed for _, allowed in resolutions))
         return None, set()
 
 

@@ -99,9 +99,9 @@ class RecordStream:
         """Return the next record, or None at the end."""
         if self._records.empty():
             self._is_idle = True
-        if (found := await self._records.get()) is None:
+        if (queued := await self._records.get()) is None:
             return None
-        record, counted = found
+        record, counted = queued
         self._waiting_bytes -= counted
         return record
 

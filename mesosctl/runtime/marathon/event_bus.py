@@ -113,7 +113,7 @@ class Bus:
         """Write the apps and pods of a tree before a plan has them. Thousands take long: others have their turn."""
         specs = tuple(run_specs(root).values())
         written = await in_turns(_written, specs)
-        self._prepared = {id(spec): each for spec, each in zip(specs, written, strict=True)}
+        self._prepared = {id(spec): encoded for spec, encoded in zip(specs, written, strict=True)}
 
     def leave(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
@@ -134,19 +134,19 @@ class Bus:
 
 def _tree(group: Group, known: Sequence[WrittenGroup], prepared: Written) -> WrittenGroup:
     """Write a group. What is in `known`, older groups with the same id, or in `prepared` is not encoded again."""
-    for each in known:
-        if each.group is group:
-            return each
-    sources = [each.items for each in known] + [prepared]
+    for earlier in known:
+        if earlier.group is group:
+            return earlier
+    sources = [known_group.items for known_group in known] + [prepared]
 
     def once(item: App | Pod) -> msgspec.Raw:
-        found = next((source[id(item)] for source in sources if id(item) in source), None) or _written(item)
-        items[id(item)] = found
-        return found[1]
+        entry = next((source[id(item)] for source in sources if id(item) in source), None) or _written(item)
+        items[id(item)] = entry
+        return entry[1]
 
     items: Written = {}
     groups = {
-        id: _tree(below, [each.groups[id] for each in known if id in each.groups], prepared)
+        id: _tree(below, [known_group.groups[id] for known_group in known if id in known_group.groups], prepared)
         for id, below in group.groups.items()
     }
     view = group_json(replace(group, apps={}, pods={}, groups={})) | {

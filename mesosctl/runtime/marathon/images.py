@@ -44,7 +44,7 @@ class NeededImages:
     def _previous(self, spec: RunSpec) -> frozenset[str]:
         """The images of the latest version that had other ones. Scaling and restarts make versions too."""
         current = _images(spec)
-        earlier = (_images(each) for each in self._versions(spec) if each)
+        earlier = (_images(version) for version in self._versions(spec) if version)
         return next((images for images in earlier if images != current), frozenset())
 
     def _versions(self, spec: RunSpec) -> Iterator[RunSpec | None]:

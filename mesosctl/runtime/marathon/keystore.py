@@ -46,7 +46,7 @@ def read_keystore(path: str, password: str | None) -> Keystore:
         except (struct.error, IndexError, UnicodeDecodeError):
             raise ValueError(f"{path} is a damaged keystore") from None
     key, certificate, others = pkcs12.load_key_and_certificates(data, (password or "").encode() or None)
-    return Keystore(key, tuple(each for each in (certificate, *others) if each is not None))
+    return Keystore(key, tuple(link for link in (certificate, *others) if link is not None))
 
 
 def _read_jks(data: bytes, password: bytes) -> Keystore:
@@ -83,18 +83,18 @@ class _KeystoreReader:
         self._at = 0
 
     def numbers(self, form: str) -> tuple[int, ...]:
-        found = struct.unpack_from(form, self._data, self._at)
+        unpacked = struct.unpack_from(form, self._data, self._at)
         self._at += struct.calcsize(form)
-        return found
+        return unpacked
 
     def block(self, form: str) -> bytes:
         """As many bytes as the number in front of them says; `form` is the number's."""
         (length,) = self.numbers(form)
-        found = self._data[self._at : self._at + length]
-        if len(found) < length:
+        content = self._data[self._at : self._at + length]
+        if len(content) < length:
             raise IndexError(length)
         self._at += length
-        return found
+        return content
 
     def text(self) -> str:
         return self.block(">H").decode()

@@ -79,7 +79,7 @@ def options(flags: MarathonFlags) -> Options:
     return Options(
         role=role,
         principal=flags.mesos_authentication_principal,
-        default_accepted_roles=tuple(each.strip() for each in roles if each.strip()),
+        default_accepted_roles=tuple(accepted.strip() for accepted in roles if accepted.strip()),
         env_vars_prefix=flags.env_vars_prefix or "",
         executor=flags.executor,
         task_user=flags.task_user,

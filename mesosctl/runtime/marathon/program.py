@@ -111,7 +111,7 @@ async def _lead(context: Context) -> None:
         try:
             parts = [writer.run(), effects.run(), leadership.hold(), pass_on(scheduler, marathon, context)]
             if flags.event_subscriber == HTTP_CALLBACK:
-                urls = [each.strip() for each in (flags.http_endpoints or "").split(",") if each.strip()]
+                urls = [url.strip() for url in (flags.http_endpoints or "").split(",") if url.strip()]
                 parts.append(context.callbacks.run([*dict.fromkeys([*urls, *writer.archive.subscribers])]))
             await _first(parts)
         except AbortedError as error:
@@ -171,14 +171,14 @@ def _storage(flags: MarathonFlags, zookeeper: ZooKeeperUrl | None, leadership: M
 
 def _tls(flags: MarathonFlags) -> Tls | None:
     """Raises OSError, and ValueError where nothing is to be served."""
-    found: Tls | None = None
+    tls: Tls | None = None
     if flags.ssl_keystore_path is not None or has_certificate(os.environ):
         from mesosctl.runtime.marathon.tls import own_tls  # keystores take long to load, and most have none
 
-        found = own_tls(flags, os.environ)
-    if found is None and not flags.http:
+        tls = own_tls(flags, os.environ)
+    if tls is None and not flags.http:
         raise ValueError("--disable_http needs --ssl_keystore_path, or LIBPROCESS_SSL_ENABLED with a certificate")
-    return found
+    return tls
 
 
 def _proxy(flags: MarathonFlags, leadership: MarathonLeadership, tls: Tls | None) -> Proxy:

@@ -45,7 +45,7 @@ def server_context(path: str, password: str | None) -> ssl.SSLContext:
     encoded = keystore.key.private_bytes(
         Encoding.PEM, PrivateFormat.PKCS8, BestAvailableEncryption(passphrase.encode())
     )
-    chain = b"".join(each.public_bytes(Encoding.PEM) for each in keystore.chain)
+    chain = b"".join(certificate.public_bytes(Encoding.PEM) for certificate in keystore.chain)
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     with tempfile.NamedTemporaryFile() as file:
         file.write(encoded + chain)
@@ -60,7 +60,7 @@ def client_context(path: str | None, password: str | None, *, ignore_hostname: b
     context = ssl.create_default_context()
     if path is not None:
         keystore = read_keystore(path, password)
-        for each in (*keystore.chain, *keystore.trusted):
-            context.load_verify_locations(cadata=each.public_bytes(Encoding.PEM).decode())
+        for certificate in (*keystore.chain, *keystore.trusted):
+            context.load_verify_locations(cadata=certificate.public_bytes(Encoding.PEM).decode())
     context.check_hostname = not ignore_hostname
     return context

@@ -175,7 +175,7 @@ class OfferAcceptor:
             self._operations.failed(framework, operation, agent, str(error))
             return left
         self._state.allocator.update_allocation(framework.id, agent.id, made)
-        result = sum((each.converted for each in made), NOTHING).messages(framework.form)
+        result = sum((conversion.converted for conversion in made), NOTHING).messages(framework.form)
         self._operations.finished(framework, operation, agent, result)
         return converted
 
@@ -230,7 +230,7 @@ def allocated(operation: Offer.Operation, role: str) -> Offer.Operation:
     """
 
     def all_of(resources: Iterable[Resource]) -> tuple[Resource, ...]:
-        return tuple(_resource(each, role) for each in resources)
+        return tuple(_resource(resource, role) for resource in resources)
 
     if operation.launch:
         tasks = tuple(_task(task, role) for task in operation.launch.task_infos)
@@ -263,7 +263,7 @@ def _task(task: TaskInfo, role: str) -> TaskInfo:
 
 
 def _owner(owner: Owner, role: str) -> Owner:
-    return replace(owner, resources=tuple(_resource(each, role) for each in owner.resources))
+    return replace(owner, resources=tuple(_resource(resource, role) for resource in owner.resources))
 
 
 def _resource(resource: Resource, role: str) -> Resource:

@@ -53,11 +53,11 @@ def agent_usage_route(server: Server, tls: Client | None) -> web.RouteDef:
 
     async def handler(request: web.Request) -> web.Response:
         selected = request.query.getall("agent_id", [])
-        agents = [each for each in server.master.state.agents.values() if not selected or each.id in selected]
-        connected = [each for each in agents if each.connected]
-        answers = await asyncio.gather(*(usage(request, each) for each in connected))
-        by_id = dict.fromkeys(each.id for each in agents) | {
-            each.id: answer for each, answer in zip(connected, answers, strict=True)
+        agents = [agent for agent in server.master.state.agents.values() if not selected or agent.id in selected]
+        connected = [agent for agent in agents if agent.connected]
+        answers = await asyncio.gather(*(usage(request, agent) for agent in connected))
+        by_id = dict.fromkeys(agent.id for agent in agents) | {
+            agent.id: answer for agent, answer in zip(connected, answers, strict=True)
         }
         return web.Response(body=msgspec.json.encode(by_id), content_type="application/json")
 

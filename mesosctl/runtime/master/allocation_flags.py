@@ -39,16 +39,16 @@ def roles(text: str | None) -> frozenset[str] | None:
 
 def weights(text: str | None) -> dict[str, float]:
     """Parse `a=2,b/c=0.5`."""
-    found: dict[str, float] = {}
+    by_role: dict[str, float] = {}
     for pair in _names(text or ""):
         role, equals, number = pair.partition("=")
         if not equals:
             raise ValueError(f"Invalid weight: '{pair}'. --weights should be of the form 'role=weight,role=weight'")
         _check_role(role)
-        found[role] = float(number)
-        if not found[role] > 0:
+        by_role[role] = float(number)
+        if not by_role[role] > 0:
             raise ValueError(f"Invalid weight '{number}' for role '{role}'. Weights must be positive")
-    return found
+    return by_role
 
 
 def _check_role(role: str) -> None:

@@ -80,8 +80,8 @@ class Draining:
         lifted = dict.fromkeys([*(self._restricted_at(known) if known else ()), agent_id])
 
         def take_effect() -> None:
-            for each in lifted:
-                self._restrictions.pop(each, None)
+            for lifted_id in lifted:
+                self._restrictions.pop(lifted_id, None)
             agent = self._state.agents.get(agent_id)
             if agent is None:
                 return
@@ -90,7 +90,7 @@ class Draining:
                 self._state.allocator.activate_agent(agent_id)
                 self._offers.allocate_soon(agent_id)
 
-        return RegistryChange(tuple(Record(RESTRICTIONS, each, None) for each in lifted), take_effect)
+        return RegistryChange(tuple(Record(RESTRICTIONS, lifted_id, None) for lifted_id in lifted), take_effect)
 
     def mark_gone(self, agent_id: str) -> RegistryChange:
         """MARK_AGENT_GONE. Changes nothing if the agent is gone already. Raises Refusal (404)."""

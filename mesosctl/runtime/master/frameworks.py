@@ -78,7 +78,9 @@ class Frameworks:
 
     def disconnected(self, stream: str) -> None:
         """Start the failover timeout of a framework whose stream broke."""
-        framework = next((each for each in self._state.frameworks.values() if each.stream == stream), None)
+        framework = next(
+            (candidate for candidate in self._state.frameworks.values() if candidate.stream == stream), None
+        )
         if framework is None:
             return
         log.info(
@@ -304,7 +306,9 @@ class Frameworks:
 
     def _complete(self, framework: Framework) -> None:
         if framework.info.name == probe_names.FRAMEWORK:
-            for earlier in [each for each in self._state.completed.values() if each.info.name == framework.info.name]:
+            for earlier in [
+                completed for completed in self._state.completed.values() if completed.info.name == framework.info.name
+            ]:
                 del self._state.completed[earlier.id]
         self._state.completed[framework.id] = framework
         while len(self._state.completed) > self._state.options.max_completed_frameworks:

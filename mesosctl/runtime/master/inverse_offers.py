@@ -53,7 +53,7 @@ class InverseOffers:
 
     def answer(self, framework: Framework, ids: Iterable[OfferID], filters: Filters | None, *, accept: bool) -> None:
         """Handle the answer of a framework. Ids that are not (any more) its inverse offers are ignored."""
-        named = {each.value for each in ids}
+        named = {offer_id.value for offer_id in ids}
         answered, now = self._state.clock.now(), self._state.clock.monotonic()
         for pair, inverse in [*self._state.inverse_offers.items()]:
             if inverse.message.id.value not in named or inverse.framework_id != framework.id:

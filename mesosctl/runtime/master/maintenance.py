@@ -57,8 +57,10 @@ class Maintenance:
 
     def recover(self) -> None:
         """Read the schedule from the registry."""
-        found = self._state.registrar.recovered(MACHINES).values()
-        self._replace({machine_key(each.info.id): each for each in sorted(found, key=lambda each: each.window)})
+        machines = self._state.registrar.recovered(MACHINES).values()
+        self._replace(
+            {machine_key(machine.info.id): machine for machine in sorted(machines, key=lambda each: each.window)}
+        )
 
     def schedule(self) -> Schedule:
         windows: dict[int, Window] = {}
@@ -76,7 +78,7 @@ class Maintenance:
                 down.append(machine.info.id)
                 continue
             agents = [agent for agent in self._state.agents.values() if agent.machine == key]
-            statuses = tuple(each for agent in agents for each in self._inverse_offers.statuses(agent.id))
+            statuses = tuple(status for agent in agents for status in self._inverse_offers.statuses(agent.id))
             draining.append(ClusterStatus.DrainingMachine(machine.info.id, statuses))
         return ClusterStatus(tuple(draining), tuple(down))
 
@@ -117,17 +119,17 @@ class Maintenance:
         """Find the machines with these ids. Raises Refusal (400) if one is not in that mode."""
         if not machine_ids:
             raise Refusal(400, "List of machines is empty")
-        found: dict[tuple[str, str], Machine] = {}
+        machines: dict[tuple[str, str], Machine] = {}
         for machine_id in machine_ids:
-            _check(machine_id, found)
+            _check(machine_id, machines)
             key = machine_key(machine_id)
             machine = self._machines.get(key)
             if machine is None and key not in self._up:
                 raise Refusal(400, f"Machine '{_name(machine_id)}' is not part of a maintenance schedule")
             if machine is None or machine.info.mode is not mode:
                 raise Refusal(400, f"Machine '{_name(machine_id)}' is not in {mode} mode and cannot be {what}")
-            found[key] = machine
-        return found.items()
+            machines[key] = machine
+        return machines.items()
 
     def _change(self, new: dict[tuple[str, str], Machine]) -> RegistryChange:
         old = self._machines

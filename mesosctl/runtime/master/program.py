@@ -49,15 +49,15 @@ async def run(flags: MasterFlags) -> None:
     """Serve until SIGTERM or SIGINT. Raises OSError if the port is not available, ValueError for an invalid flag."""
     gc.set_threshold(COLLECT_AFTER)
     address, secure = flags.address(), tls(os.environ)
-    its_options = options(flags, address)
+    master_options = options(flags, address)
     election = None
     if flags.zk:
         election = Election(
-            with_logins(parse_zookeeper(flags.zk), flags.zk_logins), its_options.info, flags.zk_session_timeout
+            with_logins(parse_zookeeper(flags.zk), flags.zk_logins), master_options.info, flags.zk_session_timeout
         )
     for warning in secure.warnings if secure else ():
         log.warning("%s", warning)
-    server = Server(its_options, storage(flags, election))
+    server = Server(master_options, storage(flags, election))
     leadership = Leadership(server.master, election, is_mixed=bool(secure and secure.plain_too))
     server.guard = leadership.guard
     app = application(
@@ -83,7 +83,7 @@ async def run(flags: MasterFlags) -> None:
     )
     connections = Connections(ConnectionLimits.of(flags), needs_login=bool(asked.required))
     runner = await serve(app, address.listen_ip, address.listen_port, secure, drivers.receive, None, connections)
-    log.info("Master %s is listening on %s:%d", its_options.info.id, address.listen_ip, address.listen_port)
+    log.info("Master %s is listening on %s:%d", master_options.info.id, address.listen_ip, address.listen_port)
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)

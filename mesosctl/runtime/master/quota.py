@@ -70,7 +70,7 @@ class Quotas:
             raise Refusal(400, f"{before} Cannot set quota for role '{role}' which already has quota")
         if "/" in role:
             raise Refusal(400, f"Setting quota on nested role '{role}' is not supported yet")
-        amounts = {each.name: each.scalar for each in request.guarantee if each.scalar}
+        amounts = {resource.name: resource.scalar for resource in request.guarantee if resource.scalar}
         config = QuotaConfig(role=role, guarantees=amounts, limits=amounts)
         new = self._with([config])
         if not request.force and (problem := self._overcommitted(new)):
@@ -109,7 +109,7 @@ class Quotas:
                 self._offers.rescind_all()
             self._offers.allocate_soon()
 
-        records = (Record(QUOTAS, each.role, each if each.guarantees or each.limits else None) for each in configs)
+        records = (Record(QUOTAS, quota.role, quota if quota.guarantees or quota.limits else None) for quota in configs)
         return RegistryChange(tuple(records), take_effect)
 
     def _overcommitted(self, quotas: Mapping[str, QuotaConfig]) -> str | None:

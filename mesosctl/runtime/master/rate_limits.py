@@ -46,7 +46,7 @@ class Throttle:
 
     def __init__(self, limits: RateLimits, clock: Clock) -> None:
         self._clock = clock
-        self._queues = {each.principal: _queue(each.qps, each.capacity) for each in limits.limits}
+        self._queues = {limit.principal: _queue(limit.qps, limit.capacity) for limit in limits.limits}
         self._others = _queue(limits.aggregate_default_qps, limits.aggregate_default_capacity)
 
     def delay(self, principal: str | None) -> float:

@@ -23,7 +23,7 @@ class RegistryGc:
         self._state.clock.after(self._state.options.registry_gc_interval, self._collect)
 
     def _collect(self) -> None:
-        unreachable = {name: each.since.nanoseconds / 1e9 for name, each in self._state.unreachable.items()}
+        unreachable = {name: agent.since.nanoseconds / 1e9 for name, agent in self._state.unreachable.items()}
         for agent_id in self._too_old(unreachable):
             self._agents.forget(agent_id)
         for agent_id in self._too_old(self._state.gone):
@@ -36,6 +36,8 @@ class RegistryGc:
         oldest_first = sorted(since, key=since.__getitem__)
         too_many = max(0, len(oldest_first) - options.registry_max_agent_count)
         earliest = self._state.clock.now() - options.registry_max_agent_age
-        expired = (each for each in oldest_first[too_many:] if since[each] < earliest)
+        expired = (agent_id for agent_id in oldest_first[too_many:] if since[agent_id] < earliest)
         # A drain holds however long the repair of its host takes.
-        return oldest_first[:too_many] + [each for each in expired if not self._draining.is_restricted(each)]
+        return oldest_first[:too_many] + [
+            agent_id for agent_id in expired if not self._draining.is_restricted(agent_id)
+        ]

@@ -40,7 +40,7 @@ class Reservations:
             made = conversions(operation)
         except ResourcesError as error:
             raise Refusal(400, str(error)) from None
-        self._free(agent, sum((each.consumed for each in made), NOTHING))
+        self._free(agent, sum((conversion.consumed for conversion in made), NOTHING))
         try:
             self._state.allocator.update_available(agent.id, made)
         except ResourcesError as error:
@@ -64,7 +64,7 @@ def convert(state: State, agent: RegisteredAgent, made: Iterable[Conversion]) ->
     Raises ResourcesError if it does not have the resources to convert. Then nothing changes.
     """
     before = agent.total
-    agent.total = apply(before, (each.unallocated() for each in made))
+    agent.total = apply(before, (conversion.unallocated() for conversion in made))
     if emptied := disks_of_volumes(before) - disks_of_volumes(agent.total):
         # Until the agent's next Pong says whether they hold trash.
         withheld = state.allocator.withheld(agent.id)

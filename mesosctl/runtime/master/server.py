@@ -200,11 +200,11 @@ class Server:
         self.guard()
         match action:
             case ToScheduler(stream_id, event):
-                if found := self.schedulers.get(stream_id):
-                    found.tell(event)
+                if scheduler := self.schedulers.get(stream_id):
+                    scheduler.tell(event)
             case CloseScheduler(stream_id):
-                if found := self.schedulers.get(stream_id):
-                    found.close()
+                if scheduler := self.schedulers.get(stream_id):
+                    scheduler.close()
             case ToAgent(stream_id, message):
                 if agent := self._agents.get(stream_id):
                     agent.send(self._to_agent.encode(message))

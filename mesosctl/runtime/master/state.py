@@ -102,7 +102,7 @@ class State:
         while True:
             agent_id = f"{self.options.info.id}-S{self._count('agent')}"
             known = (self.agents, self.recovered, self.unreachable, self.gone)
-            if not any(agent_id in each for each in known):
+            if not any(agent_id in agent_ids for agent_ids in known):
                 return agent_id
 
     def new_offer_id(self) -> str:

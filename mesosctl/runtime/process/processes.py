@@ -56,12 +56,12 @@ def members(*leaders: int) -> set[int]:
     However many sessions there are, the processes of the host are listed once, and only members are read.
     """
     sessions = frozenset(leaders)
-    found = {*leaders}
+    session_members = {*leaders}
     for pid in (int(name) for name in os.listdir("/proc") if name.isdigit()):
         with suppress(OSError):
             if os.getsid(pid) in sessions:
-                found.add(pid)
-    return {pid for pid in found | descendants(*found) if is_alive(pid)}
+                session_members.add(pid)
+    return {pid for pid in session_members | descendants(*session_members) if is_alive(pid)}
 
 
 def is_alive(pid: int) -> bool:
@@ -78,17 +78,17 @@ def descendants(*pids: int) -> set[int]:
 
     Descendants whose parents have ended are missing.
     """
-    found: set[int] = set()
+    known: set[int] = set()
     waiting = [*pids]
     while waiting:
         parent = waiting.pop()
         with suppress(OSError):
             for thread in os.listdir(f"/proc/{parent}/task"):
                 with open(f"/proc/{parent}/task/{thread}/children", "rb") as file:
-                    new = {int(child) for child in file.read().split()} - found
-                found |= new
+                    new = {int(child) for child in file.read().split()} - known
+                known |= new
                 waiting += new
-    return found
+    return known
 
 
 def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
@@ -103,13 +103,13 @@ def _families(leaders: Iterable[int]) -> dict[int, list[Process]]:
     families = {}
     for leader in leaders:
         waiting = [*sessions.get(leader, ()), *([known[leader]] if leader in known else ())]
-        found: dict[int, Process] = {}
+        by_pid: dict[int, Process] = {}
         while waiting:
             process = waiting.pop()
-            if process.pid not in found:
-                found[process.pid] = process
+            if process.pid not in by_pid:
+                by_pid[process.pid] = process
                 waiting += children.get(process.pid, ())
-        families[leader] = [process for process in found.values() if not process.is_zombie]
+        families[leader] = [process for process in by_pid.values() if not process.is_zombie]
     return families
 
 

@@ -96,10 +96,10 @@ def _describe(
 
 def _reachable(root: type[WireMessage]) -> list[type[WireMessage]]:
     """Return `root` and all messages that its fields refer to."""
-    found = [root]
-    for message in found:
-        found += {f.type: None for f in fields(message) if f.kind == "message" and f.type not in found}
-    return found
+    reached = [root]
+    for message in reached:
+        reached += {f.type: None for f in fields(message) if f.kind == "message" and f.type not in reached}
+    return reached
 
 
 @cache

@@ -85,11 +85,11 @@ def _draft(message: type[WireMessage], values: dict[str, Any]) -> dict[str, Any]
         if field.label == "map":
             draft[name] = _map(field, values[name])
             continue
-        found = list(_values(field, values[name]))
+        converted = list(_values(field, values[name]))
         if field.label == "repeated":
-            draft[name] = found
-        elif found:
-            draft[name] = found[0]
+            draft[name] = converted
+        elif converted:
+            draft[name] = converted[0]
     return draft
 
 
@@ -99,7 +99,7 @@ def _map(field: Field, value: Any) -> dict[str, Any]:
     if not isinstance(value, dict):
         raise DecodeError(f"Not expecting a JSON {_json_type(value)} for field '{field.name}'")
     inner = Field("value", 2, "optional", field.kind, field.type)
-    return {key: found for key in sorted(value) for found in _values(inner, value[key])}
+    return {key: converted for key in sorted(value) for converted in _values(inner, value[key])}
 
 
 def _values(field: Field, value: Any) -> Iterator[Any]:

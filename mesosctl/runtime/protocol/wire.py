@@ -94,11 +94,11 @@ def head(number: int, length: int) -> bytes:
 
 def _varint(number: int) -> bytes:
     """Encode a number with seven bits in each byte, the lowest first. The eighth bit means that more bytes follow."""
-    found = bytearray()
+    encoded = bytearray()
     while number > 0x7F:
-        found.append(number & 0x7F | 0x80)
+        encoded.append(number & 0x7F | 0x80)
         number >>= 7
-    return bytes((*found, number))
+    return bytes((*encoded, number))
 
 
 def _field(name: str, annotation: Any, required: bool) -> Field:

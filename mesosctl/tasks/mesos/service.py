@@ -169,10 +169,10 @@ def _listed(cluster: Cluster) -> str:
     credential of the host leave only the agent's word.
     """
     flags = agent_flags(cluster, cluster.with_role(Role.AGENT)[0])
-    its_id = f'"$(basename "$(readlink {sh(flags["work_dir"])}/meta/slaves/latest)")"'
+    agent_id = f'"$(basename "$(readlink {sh(flags["work_dir"])}/meta/slaves/latest)")"'
     own = {"http_credentials": flags.get("http_credentials", "")}
     asked = [
-        _get({**master_flags(cluster, master), **own}, f"/slaves?slave_id='{its_id}'", "http_credentials")
+        _get({**master_flags(cluster, master), **own}, f"/slaves?slave_id='{agent_id}'", "http_credentials")
         for master in cluster.with_role(Role.MASTER)
     ]
     known = """grep -q -e '"active":true' -e '"deactivated":true' -e '^HTTP/[0-9.]* 40[13]'"""

@@ -23,10 +23,10 @@ def used_bytes(directory: str) -> int:
         folders[:] = [name for name in folders if _device(os.path.join(folder, name)) == device]
         for name in names:
             with suppress(FileNotFoundError):
-                found = os.lstat(os.path.join(folder, name))
-                if found.st_ino not in seen:
-                    seen.add(found.st_ino)
-                    total += found.st_blocks * _BLOCK
+                file_status = os.lstat(os.path.join(folder, name))
+                if file_status.st_ino not in seen:
+                    seen.add(file_status.st_ino)
+                    total += file_status.st_blocks * _BLOCK
     return total
 
 

@@ -111,8 +111,8 @@ def _from_helper(config: Json, registry: str) -> Mapping[str, str] | None:
             return None
         raise OSError(f"{program} has no login for {registry}: {problem or f'status {ended.returncode}'}")
     try:
-        found = json.loads(ended.stdout)
-        user, secret = found["Username"], found["Secret"]
+        credentials = json.loads(ended.stdout)
+        user, secret = credentials["Username"], credentials["Secret"]
     except (ValueError, KeyError, TypeError):
         raise ValueError(
             f"{program} is not a working credential helper: it must print a Username and a Secret"

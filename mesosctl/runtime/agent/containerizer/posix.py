@@ -28,7 +28,7 @@ class RlimitsIsolator(Isolator):
     def prepare(self, executor: ExecutorRecord, held: Holding) -> Json:
         container = executor.info.container
         limits = container.rlimit_info.rlimits if container and container.rlimit_info else ()
-        return {"rlimits": tuple(_rlimit(each) for each in limits)}
+        return {"rlimits": tuple(_rlimit(limit) for limit in limits)}
 
 
 def _rlimit(limit: RLimitInfo.RLimit) -> tuple[int, int, int]:
@@ -134,10 +134,10 @@ def _source(volume: Volume, sandbox: Path) -> Path:
 def _within(sandbox: Path, path: str) -> Path:
     if ".." in Path(path).parts:
         raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
-    found = sandbox / path
-    if not found.resolve().is_relative_to(sandbox.resolve()):
+    full_path = sandbox / path
+    if not full_path.resolve().is_relative_to(sandbox.resolve()):
         raise ValueError(f"The path '{path}' of a volume leads out of the sandbox")
-    return found
+    return full_path
 
 
 def _make_like(sandbox: Path, target: Path, source: Path) -> None:

@@ -38,9 +38,9 @@ class ExecutorLink:
         if event.subscribed and self._again:
             yield messages.ExecutorReregisteredMessage(self._agent_id, event.subscribed.agent_info)
         elif event.subscribed:
-            found = event.subscribed
+            subscribed = event.subscribed
             yield messages.ExecutorRegisteredMessage(
-                found.executor_info, framework_id, found.framework_info, self._agent_id, found.agent_info
+                subscribed.executor_info, framework_id, subscribed.framework_info, self._agent_id, subscribed.agent_info
             )
         elif event.launch:
             yield self._run(event.launch.task)

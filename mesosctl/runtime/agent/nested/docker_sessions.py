@@ -64,11 +64,11 @@ class DockerSessions:
 
     async def close(self) -> None:
         """Kill all sessions: the next agent would not know of them."""
-        running = (each for each in self._sessions.values() if not each.ended.done())
+        running = (session for session in self._sessions.values() if not session.ended.done())
         with suppress(TimeoutError):
             async with asyncio.timeout(_CLOSE_SECONDS):
-                await asyncio.gather(*(each.close() for each in running), return_exceptions=True)
+                await asyncio.gather(*(session.close() for session in running), return_exceptions=True)
 
     def forget_within(self, root: str) -> None:
         """Forget the sessions of a container that has ended."""
-        self._sessions = {name: each for name, each in self._sessions.items() if not name.startswith(f"{root}.")}
+        self._sessions = {name: session for name, session in self._sessions.items() if not name.startswith(f"{root}.")}

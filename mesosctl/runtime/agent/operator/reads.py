@@ -62,8 +62,8 @@ async def get_containers(context: AgentContext, call: Call) -> Response:
     asked = call.get_containers or Call.GetContainers()
     seen = list(_seen(context))
     executors = map(_of_executor, seen, await statistics(seen, context.usage))
-    found = Response.GetContainers((*executors, *await _others(context, asked)))
-    return Response(type=_Type.GET_CONTAINERS, get_containers=found)
+    listing = Response.GetContainers((*executors, *await _others(context, asked)))
+    return Response(type=_Type.GET_CONTAINERS, get_containers=listing)
 
 
 async def _others(context: AgentContext, asked: Call.GetContainers) -> list[_Container]:
@@ -98,7 +98,7 @@ def _sees(context: AgentContext, container_id: ContainerID) -> bool:
 
 
 def _seen(context: AgentContext) -> Iterator[ExecutorRecord]:
-    return (each for each in running(context.agent) if sees_container(context.agent, context.permit, each))
+    return (executor for executor in running(context.agent) if sees_container(context.agent, context.permit, executor))
 
 
 def _of_executor(executor: ExecutorRecord, used: ResourceStatistics) -> _Container:
@@ -157,12 +157,12 @@ def _state(agent: Agent) -> Response.GetState:
 
 
 def _living(agent: Agent) -> Iterator[ExecutorRecord]:
-    return (each for _, each in agent.registry.executors() if each.state is not ExecutorState.TERMINATED)
+    return (executor for _, executor in agent.registry.executors() if executor.state is not ExecutorState.TERMINATED)
 
 
 def _ended(agent: Agent) -> Iterator[ExecutorRecord]:
     """Iterate over the executors whose container is gone, also those of completed frameworks."""
-    yield from (each for _, each in agent.registry.executors() if each.state is ExecutorState.TERMINATED)
+    yield from (executor for _, executor in agent.registry.executors() if executor.state is ExecutorState.TERMINATED)
     for framework in (*agent.registry.frameworks.values(), *agent.registry.completed_frameworks.values()):
         yield from framework.completed
 

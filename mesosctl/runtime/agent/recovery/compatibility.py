@@ -129,7 +129,7 @@ def _changed(before: Attribute, now: Attribute | None) -> str | None:
 
 
 def _ranges(value: Value.Ranges) -> Ranges:
-    return Ranges.of((each.begin, each.end) for each in value.range)
+    return Ranges.of((span.begin, span.end) for span in value.range)
 
 
 def _json(message: object) -> str:

@@ -36,25 +36,25 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
             raise ValueError(f"Unknown option for '{name}' flag {value}. It can be: {', '.join(known)}")
     if not 0 <= flags.executor_reregistration_timeout <= MAX_REREGISTRATION_SECONDS:
         raise ValueError("Expected --executor_reregistration_timeout to be not more than 15secs")
-    found = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
-    if found.info and not found.rebooted:
-        info = keep_found(flags.resources, flags.reconfiguration_policy, found.info, info)
+    recovered = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
+    if recovered.info and not recovered.rebooted:
+        info = keep_found(flags.resources, flags.reconfiguration_policy, recovered.info, info)
     try:
-        with_checkpointed(info.resources, found.resources)
+        with_checkpointed(info.resources, recovered.resources)
     except ResourcesError as error:
         raise RecoveryError(
             f"Checkpointed resources are incompatible with those of this agent: {error}\n"
             "Start with resources that contain them, or remove "
             f"{Path(flags.work_dir, META, RESOURCES)} with the volumes."
         ) from None
-    if found.info is None:
-        return found
-    problem = incompatible(flags.reconfiguration_policy, found.info, info)
-    if problem and found.rebooted:
+    if recovered.info is None:
+        return recovered
+    problem = incompatible(flags.reconfiguration_policy, recovered.info, info)
+    if problem and recovered.rebooted:
         log.warning("Falling back to recover as a new agent due to error: %s", problem)
         forget(flags.work_dir)
-        return replace(found, info=None, frameworks=[])
+        return replace(recovered, info=None, frameworks=[])
     if problem:
         raise RecoveryError(f"{problem}\n{remedy(flags.work_dir)}")
-    find_pids(found)
-    return replace(found, info=msgspec.structs.replace(info, id=found.info.id))
+    find_pids(recovered)
+    return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))

@@ -76,7 +76,7 @@ async def _ask_peers(peers: tuple[str, ...], name: str, token: str) -> bytes:
                 if answer := await finished:
                     return answer
         finally:
-            for each in requests:
-                each.cancel()
+            for pending in requests:
+                pending.cancel()
             await asyncio.gather(*requests, return_exceptions=True)
     return b""

@@ -38,14 +38,18 @@ class AppTasks:
     async def kill_many(self, request: web.Request, id: str) -> web.Response:
         instances = self._of(id)
         if (host := request.query.get("host")) not in (None, "*"):
-            instances = [each for each in instances if each.agent and each.agent.host == host]
+            instances = [instance for instance in instances if instance.agent and instance.agent.host == host]
         return await self._kill(request, instances, {"tasks": self._views(instances)})
 
     async def kill_one(self, request: web.Request, id: str, task_id: str) -> web.Response:
-        found = [each for each in self._of(id) if task_id in (each.task_id, each.id, each.task and each.task.id)]
-        if not found:
+        matching = [
+            instance
+            for instance in self._of(id)
+            if task_id in (instance.task_id, instance.id, instance.task and instance.task.id)
+        ]
+        if not matching:
             raise unknown_task(task_id)
-        return await self._kill(request, found, {"task": self._views(found)[0]})
+        return await self._kill(request, matching, {"task": self._views(matching)[0]})
 
     async def _kill(self, request: web.Request, instances: Instances, killed: Json) -> web.Response:
         """Kill tasks. Answers with the tasks, or with the deployment that scales the app down."""

@@ -69,15 +69,17 @@ class Apps:
         embed = embeds(request.query.getall("embed", [])) | {COUNTS, DEPLOYMENTS}
 
         def view() -> object:
-            found = [app for _, app in sorted(self._context.marathon.apps.items())]
+            selected = [app for _, app in sorted(self._context.marathon.apps.items())]
             if cmd := request.query.get("cmd"):
-                found = [app for app in found if app.cmd and cmd.lower() in without_url_credentials(app.cmd).lower()]
+                selected = [
+                    app for app in selected if app.cmd and cmd.lower() in without_url_credentials(app.cmd).lower()
+                ]
             if id := request.query.get("id"):
-                found = [app for app in found if id.lower() in app.id]
+                selected = [app for app in selected if id.lower() in app.id]
             if label := request.query.get("label"):
                 meant = selector(label)
-                found = [app for app in found if meant(app.labels)]
-            return {"apps": self._views(found, embed)}
+                selected = [app for app in selected if meant(app.labels)]
+            return {"apps": self._views(selected, embed)}
 
         return await long_answer(self._context, request, view)
 

@@ -111,7 +111,9 @@ async def definition(request: web.Request, kind: Kind) -> Any:
     """The same for a definition, or a list of them. Unknown fields are ignored, as clients of Marathon expect, but the
     answer warns of them."""
     raw = await body(request)
-    unknown = (field.path for each in (raw if isinstance(raw, list) else [raw]) for field in unknown_fields(kind, each))
+    unknown = (
+        field.path for document in (raw if isinstance(raw, list) else [raw]) for field in unknown_fields(kind, document)
+    )
     request[WARNINGS] = await beside(request, lambda: list(islice(unknown, _MOST_WARNINGS)))
     return raw
 

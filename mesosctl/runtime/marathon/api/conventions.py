@@ -59,7 +59,9 @@ class Origins:
     """`--access_control_allow_origin`: the origins whose pages may send requests."""
 
     def __init__(self, flags: MarathonFlags) -> None:
-        self.allowed = [each.strip() for each in (flags.access_control_allow_origin or "").split(",") if each.strip()]
+        self.allowed = [
+            origin.strip() for origin in (flags.access_control_allow_origin or "").split(",") if origin.strip()
+        ]
 
     def middleware(self) -> Middleware:
         """Answer preflight requests, which browsers send without credentials."""

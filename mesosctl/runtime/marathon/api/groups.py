@@ -63,8 +63,8 @@ class Groups:
         embed = embeds(request.query.getall("embed", []))
 
         def view() -> object:
-            found = [app for _, app in sorted(apps(self._group(id or ROOT)).items())]
-            return Later(lambda app: app_view(self._context, app, embed), found)
+            sorted_apps = [app for _, app in sorted(apps(self._group(id or ROOT)).items())]
+            return Later(lambda app: app_view(self._context, app, embed), sorted_apps)
 
         return await long_answer(self._context, request, view)
 
@@ -125,7 +125,7 @@ class Groups:
 
     async def _answer(self, request: web.Request, group: Callable[[], Group]) -> web.Response:
         wanted = request.query.getall("embed", []) or _DEFAULT
-        embed = embeds([each for each in wanted if each not in _DEFAULT])
+        embed = embeds([name for name in wanted if name not in _DEFAULT])
         return await long_answer(self._context, request, lambda: self._view(group(), wanted, embed))
 
     def _pod(self, pod: Pod) -> dict[str, Any]:
@@ -138,8 +138,8 @@ class Groups:
             "version": group.version or _NEVER,
         }
         if "group.apps" in wanted or embed:
-            found = [app for _, app in sorted(group.apps.items())]
-            view["apps"] = Later(lambda app: app_view(self._context, app, embed), found)
+            sorted_apps = [app for _, app in sorted(group.apps.items())]
+            view["apps"] = Later(lambda app: app_view(self._context, app, embed), sorted_apps)
         if "group.pods" in wanted:
             view["pods"] = Later(self._pod, [pod for _, pod in sorted(group.pods.items())])
         if "group.groups" in wanted:

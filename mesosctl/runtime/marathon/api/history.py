@@ -29,7 +29,11 @@ class HistoryRoutes:
     async def list(self, request: web.Request) -> web.Response:
         marathon, id = self._context.marathon, absolute(request.query.get("id", "/"))
         limit = min(number(request, "limit", _DEFAULT_LIMIT), _MAX_LIMIT)
-        ids = [each for each in marathon.history.ids() if each == id or each.startswith(f"{id.rstrip('/')}/")]
+        ids = [
+            known_id
+            for known_id in marathon.history.ids()
+            if known_id == id or known_id.startswith(f"{id.rstrip('/')}/")
+        ]
         if not ids and id not in marathon.specs and find_group(marathon.root, id) is None:
             raise unknown_app(id)
         events = (

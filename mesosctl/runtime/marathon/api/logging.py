@@ -46,7 +46,7 @@ class Logging:
 
     async def show(self, request: web.Request) -> web.Response:
         names = sorted(
-            name for name, found in logging.root.manager.loggerDict.items() if isinstance(found, logging.Logger)
+            name for name, logger in logging.root.manager.loggerDict.items() if isinstance(logger, logging.Logger)
         )
         return answer(request, {name: _level(_logger(name)) for name in (ROOT, *names)})
 

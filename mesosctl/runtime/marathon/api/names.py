@@ -159,9 +159,11 @@ class NameRoutes:
 
 
 def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
-    staying = [each for each in marathon.instances(spec.id) if each.task and not marathon.is_leaving(each)]
-    running = [each for each in staying if each.condition is Condition.RUNNING]
-    unreachable = [each for each in staying if each.condition in _UNREACHABLE]
+    staying = [
+        instance for instance in marathon.instances(spec.id) if instance.task and not marathon.is_leaving(instance)
+    ]
+    running = [instance for instance in staying if instance.condition is Condition.RUNNING]
+    unreachable = [instance for instance in staying if instance.condition in _UNREACHABLE]
     labels, problems = vip_labels(spec)
     vips = {
         (vip.name, vip.port): VipRoute(
@@ -184,7 +186,9 @@ def _named(marathon: Marathon, spec: RunSpec, lost: dict[str, str]) -> NamedApp:
 
 def _is_checked(spec: RunSpec, index: int) -> bool:
     checks = spec.healthChecks if isinstance(spec, App) else ()
-    return any(each.protocol != "COMMAND" and each.port is None and (each.portIndex or 0) == index for each in checks)
+    return any(
+        check.protocol != "COMMAND" and check.port is None and (check.portIndex or 0) == index for check in checks
+    )
 
 
 def _host(instance: Instance) -> str:

@@ -30,10 +30,10 @@ PATH = "/v2/pods"
 def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
     """The status of a pod. `failure` is the last failure of one of its tasks."""
     instances = marathon.instances(pod.id)
-    views = [instance_status(marathon, each) for each in instances]
+    views = [instance_status(marathon, instance) for instance in instances]
     current = [
-        view["status"] == "STABLE" and config_version(each.app) == config_version(pod)
-        for each, view in zip(instances, views, strict=True)
+        view["status"] == "STABLE" and config_version(instance.app) == config_version(pod)
+        for instance, view in zip(instances, views, strict=True)
     ]
     view: Json = {
         "id": pod.id,
@@ -43,7 +43,7 @@ def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
         "terminationHistory": [_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnosis(pod),
     }
-    changed = max([seconds(pod.version), *(each.since for each in instances)])
+    changed = max([seconds(pod.version), *(instance.since for instance in instances)])
     return {**view, **_times(changed), "lastChanged": version_text(changed)}
 
 
@@ -74,7 +74,7 @@ def instance_status(marathon: Marathon, instance: Instance) -> Json:
     if networks := _networks(instance.tasks):
         view["networks"] = networks
     if volumes := instance.reservation.volumes if instance.reservation else ():
-        view["localVolumes"] = [{"name": each.path, "persistenceId": each.id} for each in volumes]
+        view["localVolumes"] = [{"name": volume.path, "persistenceId": volume.id} for volume in volumes]
     if message := next((text for task in instance.tasks if (text := _message(task))), None):
         view["message"] = message
     return {**view, **_times(instance.since), "lastChanged": version_text(instance.since)}
@@ -180,7 +180,7 @@ def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
         container = task.status.container_status if task.status else None
         for info in container.network_infos if container else ():
             known = networks.setdefault(info.name, [])
-            known += [ip for each in info.ip_addresses if (ip := each.ip_address) and ip not in known]
+            known += [ip for address in info.ip_addresses if (ip := address.ip_address) and ip not in known]
     return [
         {**({"name": name} if name else {}), "addresses": addresses}
         for name, addresses in networks.items()
@@ -190,7 +190,7 @@ def _networks(tasks: Sequence[InstanceTask]) -> list[Json]:
 
 def _resources(pod: Pod) -> Json:
     needed = demands(pod)
-    return {name: _number(sum(float(getattr(each, name)) for each in needed)) for name in _RESOURCES}
+    return {name: _number(sum(float(getattr(resources, name)) for resources in needed)) for name in _RESOURCES}
 
 
 def _number(value: float) -> float:

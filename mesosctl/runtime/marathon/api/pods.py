@@ -96,10 +96,10 @@ class Pods:
         ids = await body(request)
         if not isinstance(ids, list):
             raise InvalidJson(Violation("/", "error.expected.jsarray"))
-        for index, each in enumerate(ids):
-            if not isinstance(each, str):
+        for index, instance_id in enumerate(ids):
+            if not isinstance(instance_id, str):
                 raise InvalidJson(Violation(f"/({index})", "error.expected.jsstring"))
-        return answer(request, await self._kill(request, [self._instance(id, each) for each in ids]))
+        return answer(request, await self._kill(request, [self._instance(id, requested_id) for requested_id in ids]))
 
     async def kill_one(self, request: web.Request, id: str, instance_id: str) -> web.Response:
         (killed,) = await self._kill(request, [self._instance(id, instance_id)])
@@ -112,7 +112,7 @@ class Pods:
 
     async def _kill(self, request: web.Request, instances: Sequence[Instance]) -> Sequence[Json]:
         marathon = self._context.marathon
-        views = [killed_instance(marathon, each) for each in instances]
+        views = [killed_instance(marathon, instance) for instance in instances]
         TreeAdmission(self._context, request).kill(instances, wipe=flag(request, "wipe"))
         await self._context.writer.flush()
         return views
@@ -134,10 +134,12 @@ class Pods:
 
     def _instance(self, id: str, instance_id: str) -> Instance:
         self._pod(id)
-        found = next((each for each in self._context.marathon.instances(id) if each.id == instance_id), None)
-        if found is None:
+        instance = next(
+            (candidate for candidate in self._context.marathon.instances(id) if candidate.id == instance_id), None
+        )
+        if instance is None:
             raise ApiError(404, f"Instance '{instance_id}' does not exist")
-        return found
+        return instance
 
     def _status(self, pod: Pod) -> Json:
         return pod_status(self._context.marathon, pod, self._context.archive.failures.get(pod.id))

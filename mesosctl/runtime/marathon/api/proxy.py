@@ -147,7 +147,7 @@ class Proxy:
         headers.add(FORWARDED_HOST, request.headers.get(hdrs.HOST, ""))  # the leader compares Origin with it
         headers[CLIENT] = voucher(request)
         forwarded = [*request.headers.getall(_FORWARDED_FOR, []), request.remote or ""]
-        headers[_FORWARDED_FOR] = ",".join(each for each in forwarded if each)
+        headers[_FORWARDED_FOR] = ",".join(address for address in forwarded if address)
         data = await request.read() if request.body_exists else None
         if data is not None:
             headers.setdefault(hdrs.CONTENT_TYPE, "application/json")

@@ -76,7 +76,7 @@ def _view(item: QueueItem, with_offers: bool) -> Json:
         "processedOffersSummary": summary,
     }
     if with_offers:
-        view["lastUnusedOffers"] = [_unused(each) for each in item.last_unused_offers]
+        view["lastUnusedOffers"] = [_unused(unused) for unused in item.last_unused_offers]
     return view
 
 
@@ -98,8 +98,8 @@ def _unused(unused: UnusedOffer) -> Json:
             "id": offer.id.value,
             "hostname": offer.hostname,
             "agentId": offer.agent_id.value,
-            "resources": [{**_named(each), "role": each.role or "*"} for each in offer.resources],
-            "attributes": [_named(each) for each in offer.attributes],
+            "resources": [{**_named(resource), "role": resource.role or "*"} for resource in offer.resources],
+            "attributes": [_named(attribute) for attribute in offer.attributes],
         },
         "reason": list(unused.reasons),
         "timestamp": version_text(unused.at),
@@ -111,7 +111,7 @@ def _named(item: Resource | Attribute) -> Json:
     if item.scalar:
         view["scalar"] = item.scalar.value
     if item.ranges:
-        view["ranges"] = [{"begin": each.begin, "end": each.end} for each in item.ranges.range]
+        view["ranges"] = [{"begin": span.begin, "end": span.end} for span in item.ranges.range]
     if item.set:
         view["set"] = list(item.set.item)
     if isinstance(item, Attribute) and item.text:

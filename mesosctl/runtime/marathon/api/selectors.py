@@ -21,15 +21,15 @@ _ONE = re.compile(
 
 def selector(text: str) -> Selector:
     """Whether a selector matches some labels. Raises ApiError."""
-    found: list[Selector] = []
+    conditions: list[Selector] = []
     at = 0
     while at < len(text):
         match = _ONE.match(text, at)
         if match is None:
             raise ApiError(400, f"Can not parse label selector query: {text}")
-        found.append(_one(match))
+        conditions.append(_one(match))
         at = match.end()
-    return lambda labels: all(each(labels) for each in found)
+    return lambda labels: all(condition(labels) for condition in conditions)
 
 
 def _one(match: re.Match[str]) -> Selector:
@@ -38,7 +38,7 @@ def _one(match: re.Match[str]) -> Selector:
         value, wanted = _plain(match["value"]), match["same"] == "=="
         return lambda labels: name in labels and (labels[name] == value) is wanted
     if match["set"]:
-        values = {_plain(each.strip()) for each in match["values"].split(",")}
+        values = {_plain(word.strip()) for word in match["values"].split(",")}
         wanted = match["set"] == "in"
         return lambda labels: name in labels and (labels[name] in values) is wanted
     return lambda labels: name in labels

@@ -23,11 +23,13 @@ def counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
 
 def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
     scaled = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
-    latest = [each for each in instances if config_version(each.app) == config_version(app)]
+    latest = [instance for instance in instances if config_version(instance.app) == config_version(app)]
     parts = {
-        "startedAfterLastScaling": [each for each in instances if each.task and each.task.staged_at >= scaled],
+        "startedAfterLastScaling": [
+            instance for instance in instances if instance.task and instance.task.staged_at >= scaled
+        ],
         "withLatestConfig": latest,
-        "withOutdatedConfig": [each for each in instances if each not in latest],
+        "withOutdatedConfig": [instance for instance in instances if instance not in latest],
         "totalSummary": instances,
     }
     return {name: {"stats": _statistics(marathon, part)} for name, part in parts.items() if part}
@@ -37,7 +39,9 @@ def _statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
     view: Json = {"counts": _counts(marathon, instances)}
     now = time.time()
     lives = [
-        max(0.0, now - each.task.started_at) for each in instances if each.task and each.task.started_at is not None
+        max(0.0, now - instance.task.started_at)
+        for instance in instances
+        if instance.task and instance.task.started_at is not None
     ]
     if lives:
         view["lifeTime"] = {"averageSeconds": mean(lives), "medianSeconds": median(lives)}

@@ -185,7 +185,11 @@ class System:
                 "service.mesosphere.marathon.queue.count": sum(item.count for item in marathon.queue()),
             }
             diagnoses = marathon.diagnoses()
-            stuck = {each.deploying.id for each in diagnoses if each.deploying and each.deploying.stuck}
+            stuck = {
+                app_diagnosis.deploying.id
+                for app_diagnosis in diagnoses
+                if app_diagnosis.deploying and app_diagnosis.deploying.stuck
+            }
             gauges["service.mesosphere.marathon.deployment.stuck.count"] = len(stuck)
             statuses = Counter(diagnosis.status for diagnosis in diagnoses)
             gauges |= {f"service.mesosphere.marathon.status.{status}.count": statuses[status] for status in AppStatus}

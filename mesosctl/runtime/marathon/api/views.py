@@ -38,14 +38,14 @@ _STATES = {
 
 def embeds(wanted: Collection[str]) -> set[str]:
     """The names in `?embed=apps.tasks` and so on. Clients give them any of `_PREFIXES`, or none."""
-    found = {each.removeprefix(next(filter(each.startswith, _PREFIXES), "")) for each in wanted}
-    if FAILURES in found:
-        found |= {LAST_FAILURE, TASKS, COUNTS, DEPLOYMENTS}
-    if "count" in found:
-        found.add(COUNTS)
-    if TASKS in found:
-        found.add(DEPLOYMENTS)
-    return found
+    embedded = {name.removeprefix(next(filter(name.startswith, _PREFIXES), "")) for name in wanted}
+    if FAILURES in embedded:
+        embedded |= {LAST_FAILURE, TASKS, COUNTS, DEPLOYMENTS}
+    if "count" in embedded:
+        embedded.add(COUNTS)
+    if TASKS in embedded:
+        embedded.add(DEPLOYMENTS)
+    return embedded
 
 
 def has_task(instance: Instance) -> bool:

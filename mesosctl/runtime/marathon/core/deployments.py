@@ -110,8 +110,8 @@ def reverted(root: Group, deployment: Deployment) -> Group:
     known = {group.id for group in walk(deployment.original)}
     made = [group.id for group in walk(deployment.target) if group.id not in known]
     for group_id in reversed(made):
-        found = find_group(root, group_id)
-        if found and not (found.apps or found.pods or found.groups):
+        new_group = find_group(root, group_id)
+        if new_group and not (new_group.apps or new_group.pods or new_group.groups):
             root = remove(root, group_id)
     return root
 
@@ -287,6 +287,6 @@ def _before_its_turn(before: RunSpec, after: RunSpec | None) -> DesiredState:
 
 
 def _either(before: RunSpec | None, after: RunSpec | None) -> RunSpec:
-    found = after or before
-    assert found is not None
-    return found
+    spec = after or before
+    assert spec is not None
+    return spec

@@ -97,14 +97,18 @@ class Histories:
         exit_status: int | None = None,
     ) -> None:
         """Add an event of a launched instance. `task`: the container of a pod that it concerns."""
-        place = next((each for each in task_places(instance) if task is None or each.task_id == task.id), None)
+        place = next(
+            (candidate for candidate in task_places(instance) if task is None or candidate.task_id == task.id), None
+        )
         if place is None or not self._exists(instance.app_id):
             return
         history, now = self.of(instance.app_id), self._clock.now()
         event = HistoryEvent(now, kind.value, message, by, instance.app.version, task=place, exit_status=exit_status)
         event, incidents = _short(event), list(history.incidents)
         earliest = max(now - _REPEAT_SECONDS, _last_change(history))
-        if same := next((each for each in incidents if each.at >= earliest and _repeats(event, each)), None):
+        if same := next(
+            (earlier for earlier in incidents if earlier.at >= earliest and _repeats(event, earlier)), None
+        ):
             incidents.remove(same)
             event = _replace(event, count=same.count + 1, first_at=same.first_at or same.at)
         self._apps[instance.app_id] = _replace(history, incidents=(*incidents, event)[-MAX_INCIDENTS:])

@@ -47,12 +47,12 @@ def select(
         return tuple(sorted(left, key=rank)[:count])
     chosen = []
     for _ in range(min(count, len(left))):
-        found = min(left, key=rank)
-        left.remove(found)
-        chosen.append(found)
+        victim = min(left, key=rank)
+        left.remove(victim)
+        chosen.append(victim)
         for field in fields:
-            if found.agent:
-                groups[field][field_value(found.agent, field)] -= 1
+            if victim.agent:
+                groups[field][field_value(victim.agent, field)] -= 1
     return tuple(chosen)
 
 

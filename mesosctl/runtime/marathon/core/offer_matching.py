@@ -166,7 +166,7 @@ class Matcher:
     ) -> tuple[MatchedResources, ...]:
         """Take what each demand needs from the pool; add to `reasons` what is missing."""
         needed = demands(app)
-        ports = pool.ports([port for each in needed for port in each.ports if port is not None], roles, self._random)
+        ports = pool.ports([port for need in needed for port in need.ports if port is not None], roles, self._random)
         if ports is None:
             reasons.add(Reason.PORTS)
         numbers = iter(ports[0] if ports else ())
@@ -180,10 +180,10 @@ class Matcher:
                 ("disk", demand.disk, Reason.DISK),
                 ("gpus", demand.gpus, Reason.GPUS),
             ):
-                found = pool.scalar(name, amount, roles)
-                if found is None:
+                portions = pool.scalar(name, amount, roles)
+                if portions is None:
                     reasons.add(reason)
-                taken += found or ()
+                taken += portions or ()
             given = tuple(None if port is None else next(numbers, None) for port in demand.ports)
             own = parts.ports([port for port in given if port is not None], roles, self._random)
             allocations.append(MatchedResources((*taken, *(own[1] if own else ())), given))
@@ -214,8 +214,14 @@ def demands(spec: RunSpec) -> tuple[Demand, ...]:
         return (Demand(spec.cpus, spec.mem, spec.disk, spec.gpus, spec.host_ports),)
     own = spec.executorResources
     containers = (
-        Demand(each.resources.cpus, each.resources.mem, each.resources.disk, each.resources.gpus, _pod_ports(each))
-        for each in spec.containers
+        Demand(
+            container.resources.cpus,
+            container.resources.mem,
+            container.resources.disk,
+            container.resources.gpus,
+            _pod_ports(container),
+        )
+        for container in spec.containers
     )
     return (Demand(own.cpus, own.mem, own.disk), *containers)
 

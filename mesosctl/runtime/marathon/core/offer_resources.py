@@ -117,7 +117,9 @@ class ResourcePool:
             most = volume.maxSize * 1000 if volume.maxSize is not None else use
             if least <= use <= min(part.left, most) and _path_fits(part.resource, volume.constraints):
                 left = part._replace(left=part.left - use)
-                self._parts = [each for each in (*self._parts[:index], left, *self._parts[index + 1 :]) if each.left]
+                self._parts = [
+                    remainder for remainder in (*self._parts[:index], left, *self._parts[index + 1 :]) if remainder.left
+                ]
                 return _replace(part.resource, scalar=Value.Scalar(use / 1000))
         return None
 
@@ -229,12 +231,12 @@ def reservation_violations(old: Group, new: Group, options: Options) -> Iterator
 
 def reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resource, ...]]:
     """The resources of an offer that this framework has reserved, by the reservation's id."""
-    found: dict[str, tuple[Resource, ...]] = {}
+    by_reservation: dict[str, tuple[Resource, ...]] = {}
     for resource in offer.resources:
         labels = _labels(resource)
         if _TASK in labels and labels.get(_FRAMEWORK) == framework_id:
-            found[labels[_TASK]] = (*found.get(labels[_TASK], ()), resource)
-    return found
+            by_reservation[labels[_TASK]] = (*by_reservation.get(labels[_TASK], ()), resource)
+    return by_reservation
 
 
 def new_reservation(spec: RunSpec, task_id: str, random: Random) -> Reservation:
@@ -251,7 +253,7 @@ def reserve(resources: Iterable[Resource], id: str, framework_id: str, role: str
     """The same resources in their reserved form."""
     labels = Labels((Label(_FRAMEWORK, framework_id), Label(_TASK, id)))
     info = Resource.ReservationInfo(principal=principal, labels=labels)
-    return [_replace(each, role=role, reservation=info) for each in resources]
+    return [_replace(resource, role=role, reservation=info) for resource in resources]
 
 
 def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
@@ -266,15 +268,15 @@ def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
 
 def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> list[Resource] | None:
     """The reservation's volumes among these resources, in its order; None if one is missing."""
-    found = {id: each for each in resources if (id := _persistence(each))}
-    if any(record.id not in found for record in reservation.volumes):
+    by_id = {id: resource for resource in resources if (id := _persistence(resource))}
+    if any(record.id not in by_id for record in reservation.volumes):
         return None
-    return [found[record.id] for record in reservation.volumes]
+    return [by_id[record.id] for record in reservation.volumes]
 
 
 def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -> list[Offer.Operation]:
     """The operations that reserve resources and create volumes. All are given in their reserved form."""
-    disks = [_without_volume(each) for each in volumes]
+    disks = [_without_volume(volume) for volume in volumes]
     operations = [
         _Operation(type=_Operation.Type.RESERVE, reserve=_Operation.Reserve(resources=(*plain, *disks))),
         _Operation(type=_Operation.Type.CREATE, create=_Operation.Create(tuple(volumes))),
@@ -285,7 +287,7 @@ def reserve_operations(plain: Sequence[Resource], volumes: Sequence[Resource]) -
 def release_operations(resources: Iterable[Resource]) -> Iterator[Offer.Operation]:
     """The operations that destroy the volumes among these resources and unreserve all of them."""
     everything = tuple(resources)
-    if volumes := tuple(each for each in everything if _is_volume(each)):
+    if volumes := tuple(resource for resource in everything if _is_volume(resource)):
         yield _Operation(type=_Operation.Type.DESTROY, destroy=_Operation.Destroy(volumes))
     plain = tuple(map(_without_volume, everything))
     yield _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(plain))

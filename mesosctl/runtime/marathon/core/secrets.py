@@ -85,8 +85,8 @@ class SecretStore:
     def resolve(self, spec: RunSpec) -> SecretValues:
         """The values that a task of this definition is launched with. Raises UnavailableSecretError."""
         return {
-            local: Secret(type=Secret.Type.VALUE, value=Secret.Value(self._value(spec, secret_name(each.source))))
-            for local, each in spec.secrets.items()
+            local: Secret(type=Secret.Type.VALUE, value=Secret.Value(self._value(spec, secret_name(secret.source))))
+            for local, secret in spec.secrets.items()
         }
 
     def violations(self, spec: RunSpec) -> Iterator[Violation]:
@@ -210,14 +210,14 @@ def _pruned(sealed: SealedSecret, launches: Sequence[SecretLaunch]) -> SealedSec
 def launch_bytes(spec: RunSpec, values: SecretValues) -> int:
     """An upper bound of what the values add to the launch of one instance."""
     used = (values.get(use.local_name) for use in secret_uses(spec)) if values else ()
-    size = sum(len(each.value.data) for each in used if each and each.value)
+    size = sum(len(secret.value.data) for secret in used if secret and secret.value)
     return size * (len(spec.containers) if isinstance(spec, Pod) else 1)
 
 
 def is_variable(spec: RunSpec, name: str) -> bool:
     """Whether a definition puts this secret into a variable."""
     sources = (spec.secrets.get(use.local_name) for use in secret_uses(spec) if use.is_variable)
-    return any(each and secret_name(each.source) == name for each in sources)
+    return any(secret and secret_name(secret.source) == name for secret in sources)
 
 
 def is_text(value: bytes) -> bool:

@@ -106,7 +106,7 @@ class Archive:
             versions.sort()
         for change in self._changes.values():
             self._uses.update(_mentioned(change))
-        self._uses.update(_instance_key(each) for each in self._instances.values())
+        self._uses.update(_instance_key(instance) for instance in self._instances.values())
 
     # Writing.
 
@@ -219,12 +219,12 @@ class Archive:
     def group_versions(self, id: str) -> list[str]:
         """The root's versions in which the group existed, the newest first."""
         tables = self._current.copy()
-        found = []
+        versions = []
         for version, change in reversed(self._changes.items()):
             if id in tables.groups:
-                found.append(version)
+                versions.append(version)
             tables.undo(change)
-        return found
+        return versions
 
     # The parts.
 
@@ -284,7 +284,9 @@ class Archive:
 
     def _forget_changes(self, values: Values) -> None:
         """Remove changes that are too old, unless a deployment may return to a version before them."""
-        needed = {version for each in self._deployments.values() for version in (each.original, each.target)}
+        needed = {
+            version for deployment in self._deployments.values() for version in (deployment.original, deployment.target)
+        }
         while len(self._changes) > self._max_versions:
             version, change = next(iter(self._changes.items()))
             if version in needed or change.previous in needed:
@@ -404,8 +406,8 @@ class Archive:
     def _definition(self, key: str, kind: type[Item], known: Known) -> Item:
         if key not in known:
             known[key] = read(self._definitions[key], kind)
-        found: Item = known[key]
-        return found
+        definition: Item = known[key]
+        return definition
 
 
 def _without_details(stored: StoredInstance) -> StoredInstance:

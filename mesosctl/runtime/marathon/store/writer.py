@@ -89,9 +89,9 @@ class Writer:
                 await asyncio.to_thread(write_backup, handover.backup, values)
                 log.info("Wrote a backup to %s", handover.backup)
             if handover.restore is not None:
-                found = await asyncio.to_thread(read_backup, handover.restore)
-                found.pop(records.JOBS_CURRENT, None)
-                self.archive, restored = self._checked(found, handover.restore), found
+                backup_values = await asyncio.to_thread(read_backup, handover.restore)
+                backup_values.pop(records.JOBS_CURRENT, None)
+                self.archive, restored = self._checked(backup_values, handover.restore), backup_values
         except (OSError, tarfile.TarError, zlib.error, msgspec.MsgspecError, UnknownFormatError) as error:
             log.error("The backup or restore requested from the previous leader failed: %s", error)
         if restored is not None:

@@ -105,7 +105,7 @@ class FrameworkAccount:
     def refusals(self, now: float) -> Iterator[tuple[str, int]]:
         """Count its active filters by role."""
         for role, agents in self._refusals.items():
-            yield role, sum(each.until > now for refusals in agents.values() for each in refusals.filters)
+            yield role, sum(refusal.until > now for refusals in agents.values() for refusal in refusals.filters)
 
     def refuses(self, role: str, agent_id: str, resources: Resources, now: float) -> bool:
         """Check whether a filter covers these resources. Drops expired filters of the agent."""

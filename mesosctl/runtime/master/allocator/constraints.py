@@ -23,7 +23,7 @@ Constraints = Mapping[str, _Groups]
 
 def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constraints:
     """Compile constraints. Raises ValueError, with the messages of Mesos, if they are invalid."""
-    found: dict[str, _Groups] = {}
+    by_role: dict[str, _Groups] = {}
     for role, given in (constraints.role_constraints if constraints else {}).items():
         if not given.groups:
             raise ValueError(
@@ -37,11 +37,11 @@ def compiled(constraints: OfferConstraints | None, regex_size: int) -> Constrain
                     "contains an empty RoleConstraints::Group"
                 )
             try:
-                groups.append([_test(each, regex_size) for each in group.attribute_constraints])
+                groups.append([_test(constraint, regex_size) for constraint in group.attribute_constraints])
             except ValueError as error:
                 raise ValueError(f"A role {role} has an invalid 'AttributeConstraint': {error}") from None
-        found[role] = groups
-    return found
+        by_role[role] = groups
+    return by_role
 
 
 def excludes(constraints: Constraints, role: str, info: AgentInfo) -> bool:
@@ -57,7 +57,7 @@ def _test(constraint: AttributeConstraint, regex_size: int) -> _Test:
 
 def _selector(selector: AttributeConstraint.Selector) -> Callable[[AgentInfo], _Value]:
     if (name := selector.attribute_name) is not None:
-        return lambda info: next((each for each in info.attributes if each.name == name), None)
+        return lambda info: next((attribute for attribute in info.attributes if attribute.name == name), None)
     match selector.pseudoattribute_type:
         case None:
             raise ValueError(

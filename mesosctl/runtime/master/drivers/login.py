@@ -119,8 +119,8 @@ class DriverLogins:
         name, _, digest = answer.rpartition(b" ")
         principal = name.decode(errors="replace")
         known = self._logins.passwords.get(principal, ()) if self.is_framework(principal) else ()
-        answers = [hmac.new(each.encode(), session.challenge, "md5").hexdigest().encode() for each in known]
-        if not session.challenge or not any(hmac.compare_digest(each, digest.lower()) for each in answers):
+        answers = [hmac.new(secret.encode(), session.challenge, "md5").hexdigest().encode() for secret in known]
+        if not session.challenge or not any(hmac.compare_digest(expected, digest.lower()) for expected in answers):
             log.warning("Refusing the framework at %s: wrong secret for '%s'", session.scheduler, principal[:200])
             login = principal if self._logins.get(principal) else None
             self._audit.record(login, session.peer, "AUTHENTICATE", str(session.scheduler), "refused", proven=False)

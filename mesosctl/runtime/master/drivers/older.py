@@ -23,7 +23,7 @@ def _launch(message: messages.LaunchTasksMessage) -> Call:
 
 
 def _reconcile(message: messages.ReconcileTasksMessage) -> Call:
-    tasks = tuple(Call.Reconcile.Task(each.task_id, each.agent_id) for each in message.statuses)
+    tasks = tuple(Call.Reconcile.Task(status.task_id, status.agent_id) for status in message.statuses)
     return Call(type=_Type.RECONCILE, framework_id=message.framework_id, reconcile=Call.Reconcile(tasks))
 
 

@@ -70,7 +70,9 @@ def framework_message(framework: Framework, state: State) -> Response.GetFramewo
         unregistered_time=time(framework.unregistered) if framework.unregistered else None,
         offers=listed(partial(_offer_message, framework), [(offer, state.agents[offer.agent_id]) for offer in held]),
         inverse_offers=tuple(
-            each.message for each in state.inverse_offers.values() if each.framework_id == framework.id
+            inverse_offer.message
+            for inverse_offer in state.inverse_offers.values()
+            if inverse_offer.framework_id == framework.id
         ),
         allocated_resources=framework.used.messages(Form.ENDPOINT),
         offered_resources=_sum(offer.resources for offer in held),

@@ -178,4 +178,4 @@ def messages(message: type[M], value: object) -> tuple[M, ...]:
     """Decode the messages in a JSON array. Raises DecodeError."""
     if not isinstance(value, list):
         raise DecodeError("Unexpected JSON type parsed")
-    return tuple(from_value(message, each) for each in value)
+    return tuple(from_value(message, element) for element in value)

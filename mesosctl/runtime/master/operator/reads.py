@@ -95,23 +95,25 @@ def agents(state: State) -> Response.GetAgents:
 
 def frameworks(state: State) -> Response.GetFrameworks:
     return Response.GetFrameworks(
-        frameworks=tuple(framework_message(each, state) for each in state.frameworks.values()),
-        completed_frameworks=tuple(framework_message(each, state) for each in state.completed.values()),
+        frameworks=tuple(framework_message(framework, state) for framework in state.frameworks.values()),
+        completed_frameworks=tuple(framework_message(framework, state) for framework in state.completed.values()),
     )
 
 
 def executors(state: State) -> Response.GetExecutors:
-    found = chain.from_iterable(framework.executors.values() for framework in state.frameworks.values())
-    return Response.GetExecutors(executors=listed(executor_message, found))
+    all_executors = chain.from_iterable(framework.executors.values() for framework in state.frameworks.values())
+    return Response.GetExecutors(executors=listed(executor_message, all_executors))
 
 
 def tasks(state: State) -> Response.GetTasks:
     living = state.frameworks.values()
     everyone = (*living, *state.completed.values())
     return Response.GetTasks(
-        tasks=listed(task_message, chain.from_iterable(each.tasks.values() for each in living)),
-        unreachable_tasks=listed(task_message, chain.from_iterable(each.unreachable.values() for each in living)),
-        completed_tasks=listed(task_message, chain.from_iterable(each.completed for each in everyone)),
+        tasks=listed(task_message, chain.from_iterable(framework.tasks.values() for framework in living)),
+        unreachable_tasks=listed(
+            task_message, chain.from_iterable(framework.unreachable.values() for framework in living)
+        ),
+        completed_tasks=listed(task_message, chain.from_iterable(framework.completed for framework in everyone)),
     )
 
 

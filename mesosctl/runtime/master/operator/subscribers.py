@@ -56,7 +56,7 @@ class Subscribers:
         return len(self._all)
 
     def changed(self, change: Change) -> None:
-        told = [each for each in self._all if sees(self._state, each.permit, change)]
+        told = [subscriber for subscriber in self._all if sees(self._state, subscriber.permit, change)]
         if told:
             _send(told, event_of(change))
 

@@ -72,7 +72,7 @@ def unknown_role(framework: Framework, roles: Iterable[str]) -> bool:
 
 
 def _is_multi_role(info: FrameworkInfo) -> bool:
-    return any(each.type is Capability.MULTI_ROLE for each in info.capabilities)
+    return any(capability.type is Capability.MULTI_ROLE for capability in info.capabilities)
 
 
 def _problem_of_roles(info: FrameworkInfo) -> str | None:

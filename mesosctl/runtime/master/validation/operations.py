@@ -26,15 +26,15 @@ def problem_of_offers(ids: Sequence[str], offers: Mapping[str, OfferRecord], fra
     for offer_id in ids:
         if offer_id not in offers:
             return f"Offer {offer_id} is no longer valid"
-    found = [offers[offer_id] for offer_id in ids]
-    for offer in found:
+    named_offers = [offers[offer_id] for offer_id in ids]
+    for offer in named_offers:
         if offer.framework_id != framework.id:
             return (
                 f"Offer {offer.id} has invalid framework {offer.framework_id}"
                 f" while framework {framework.id} is expected"
             )
-    first = found[0]
-    for offer in found:
+    first = named_offers[0]
+    for offer in named_offers:
         if offer.role != first.role:
             return (
                 f"Aggregated offers must be allocated to the same role. Offer {offer.id} uses role '{offer.role}"
@@ -118,7 +118,7 @@ def _problem_of_unreserve(unreserve: Offer.Operation.Unreserve) -> Problem:
 def _problem_of_create(create: Offer.Operation.Create, framework: Framework | None, agent: RegisteredAgent) -> Problem:
     if problem := _problem_of_volumes(create.volumes):
         return problem
-    there = {_volume_key(each) for each in agent.checkpointed}
+    there = {_volume_key(resource) for resource in agent.checkpointed}
     for volume in create.volumes:
         if (key := _volume_key(volume)) in there:
             return f"Persistence ID '{key[1]}' is not unique"

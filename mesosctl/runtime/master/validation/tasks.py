@@ -210,7 +210,7 @@ def _problem_of_container(container: ContainerInfo | None) -> Problem:
 
 
 def _handles_limits(agent: RegisteredAgent) -> bool:
-    return any(each.type is AgentInfo.Capability.Type.TASK_RESOURCE_LIMITS for each in agent.capabilities)
+    return any(capability.type is AgentInfo.Capability.Type.TASK_RESOURCE_LIMITS for capability in agent.capabilities)
 
 
 def _problem_of_release(task: TaskInfo, agent: RegisteredAgent) -> Problem:

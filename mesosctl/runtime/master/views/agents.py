@@ -35,7 +35,7 @@ def agent_view(agent: RegisteredAgent) -> Json:
         "active": agent.active,
         "deactivated": agent.restriction is not None,
         "version": agent.version,
-        "capabilities": [each.type for each in agent.capabilities if each.type],
+        "capabilities": [capability.type for capability in agent.capabilities if capability.type],
     }
     if agent.drain:
         view["drain_info"] = agent.drain

@@ -20,7 +20,7 @@ def framework_summary(framework: Framework) -> Json:
         "name": info.name,
         "used_resources": summary(framework.used),
         "offered_resources": summary(offered(framework.offers.values())),
-        "capabilities": [each.type for each in info.capabilities if each.type],
+        "capabilities": [capability.type for capability in info.capabilities if capability.type],
         "hostname": info.hostname or "",
         "webui_url": info.webui_url or "",
         "active": framework.active,

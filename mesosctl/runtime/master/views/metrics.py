@@ -111,8 +111,8 @@ async def metrics_view(state: State) -> dict[str, float]:
     held = used + offers
 
     def view() -> dict[str, float]:
-        found = (_cluster(state, active.values()), _events(state), _resources(total, used, held))
-        metrics = {name: float(value) for name, value in chain(*found, _roles(state, total, held), _work(state))}
+        sections = (_cluster(state, active.values()), _events(state), _resources(total, used, held))
+        metrics = {name: float(value) for name, value in chain(*sections, _roles(state, total, held), _work(state))}
         for framework in frameworks:
             metrics |= _framework(framework, active[framework.id])
         return metrics
@@ -145,7 +145,7 @@ def _cluster(state: State, active: Collection[Counter[TaskState]]) -> Iterator[t
     yield "master/frameworks_disconnected", frameworks - subscribed
     yield "master/outstanding_offers", len(state.offers)
     for task_state in _LIVING:
-        yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(each[task_state] for each in active)
+        yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(counts[task_state] for counts in active)
 
 
 def _events(state: State) -> Iterator[tuple[str, float]]:
@@ -155,10 +155,13 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
     for kind in _OPERATIONS:
         yield (
             f"master/operations/{kind}/total",
-            sum(state.counters[f"operations/{kind}/{each}"] for each in _OPERATION_STATES),
+            sum(state.counters[f"operations/{kind}/{phase}"] for phase in _OPERATION_STATES),
         )
-    for each in _OPERATION_STATES:
-        yield f"master/operations/{each}", sum(state.counters[f"operations/{kind}/{each}"] for kind in _OPERATIONS)
+    for operation_state in _OPERATION_STATES:
+        yield (
+            f"master/operations/{operation_state}",
+            sum(state.counters[f"operations/{kind}/{operation_state}"] for kind in _OPERATIONS),
+        )
     yield (
         "master/operations/total",
         sum(count for name, count in state.counters.items() if name.startswith("operations/")),
@@ -169,7 +172,7 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
     for call, name in _MESSAGES.items():
         yield f"master/messages_{name}", calls[call]
     for name, counted in _SUMS.items():
-        yield f"master/messages_{name}", sum(state.counters[each] for each in counted)
+        yield f"master/messages_{name}", sum(state.counters[counter] for counter in counted)
 
 
 def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
@@ -228,11 +231,12 @@ def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, fl
         known = [kind for kind in kinds if kind.value != "UNKNOWN"]
         metrics[f"{prefix}/{what}"] = float(sum(counters[what, kind] for kind in known))
         metrics |= {f"{prefix}/{what}/{kind.lower()}": float(counters[what, kind]) for kind in known}
-    metrics |= {f"{prefix}/offers/{each}": float(counters["offers", each]) for each in _OFFERS}
+    metrics |= {f"{prefix}/offers/{outcome}": float(counters["offers", outcome]) for outcome in _OFFERS}
     launches = ("launch", "launch_group")
     metrics[f"{prefix}/operations"] = float(sum(count for (what, _), count in counters.items() if what == "operations"))
     metrics |= {
-        f"{prefix}/operations/{each}": float(counters["operations", each.upper()]) for each in (*launches, *_OPERATIONS)
+        f"{prefix}/operations/{operation}": float(counters["operations", operation.upper()])
+        for operation in (*launches, *_OPERATIONS)
     }
     metrics |= {
         f"{prefix}/tasks/active/{state.lower()}": float(active[state]) for state in (*_LIVING, TaskState.TASK_UNKNOWN)

@@ -40,7 +40,7 @@ def state_view(state: State, version: Json, flags: Mapping[str, str] | None, lis
         "id": info.id,
         "pid": info.pid,
         "hostname": info.hostname,
-        "capabilities": [*(each.type for each in info.capabilities), MasterInfo.Capability.Type.QUOTA_V2],
+        "capabilities": [*(capability.type for capability in info.capabilities), MasterInfo.Capability.Type.QUOTA_V2],
         "activated_slaves": float(sum(agent.active for agent in state.agents.values())),
         "deactivated_slaves": float(sum(not agent.active for agent in state.agents.values())),
         "unreachable_slaves": float(len(state.unreachable)),
@@ -64,15 +64,15 @@ async def summary_view(state: State) -> Json:
     of_frameworks: defaultdict[str, _Tasks] = defaultdict(_Tasks)
 
     def count(task: MasterTask) -> None:
-        for found, other in (
+        for tally, other in (
             (of_agents[task.agent_id], task.framework_id),
             (of_frameworks[task.framework_id], task.agent_id),
         ):
-            found.states[task.state] += 1
-            found.others[other] = None
+            tally.states[task.state] += 1
+            tally.others[other] = None
 
     living = tuple(state.frameworks.values())
-    tasks = (chain(each.tasks.values(), each.unreachable.values(), each.completed) for each in living)
+    tasks = (chain(owner.tasks.values(), owner.unreachable.values(), owner.completed) for owner in living)
     await in_turns(count, await in_turn(lambda: tuple(chain.from_iterable(tasks))))
 
     def agent_summary(agent: RegisteredAgent) -> Json:
@@ -87,7 +87,7 @@ async def summary_view(state: State) -> Json:
     return {
         "hostname": info.hostname,
         "slaves": Later(agent_summary, state.agents.values()),
-        "frameworks": [summary(each) for each in living],
+        "frameworks": [summary(live_framework) for live_framework in living],
     }
 
 

@@ -56,7 +56,7 @@ def held_by_role(state: State) -> dict[str, Resources]:
 
 def held_below(held: Mapping[str, Resources], role: str) -> Resources:
     """Resources of the frameworks of a role and of the roles below it."""
-    return Resources.total(each for name, each in held.items() if name == role or is_below(name, role))
+    return Resources.total(resources for name, resources in held.items() if name == role or is_below(name, role))
 
 
 def reserved_by_role(state: State) -> dict[str, Resources]:

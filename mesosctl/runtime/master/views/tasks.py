@@ -65,8 +65,8 @@ async def select_tasks(
     ordered = merge(*runs, key=_began, reverse=not ascending)
     end = None if limit == -1 else offset + limit
     needed = None if end is None or min(offset, end) < 0 else end  # negative ones count from the last task
-    found = await in_turns(lambda task: task, islice(ordered, needed))
-    return Later(task_view, found[offset:end])
+    first_tasks = await in_turns(lambda task: task, islice(ordered, needed))
+    return Later(task_view, first_tasks[offset:end])
 
 
 def _began(task: MasterTask) -> float:

@@ -22,11 +22,15 @@ _ACTIONS = ("view_frameworks", "view_tasks", "view_executors")
 
 def visible(state: State, permit: Permit) -> State:
     """Return the visible part, to be read at once, or the state itself if no list restricts it."""
-    if permit.acls is None or (permit.acls.permissive and not any(each in permit.acls.rules for each in _ACTIONS)):
+    if permit.acls is None or (permit.acls.permissive and not any(action in permit.acls.rules for action in _ACTIONS)):
         return state
     shown = copy(state)
-    shown.frameworks = {each.id: _visible(each, permit) for each in state.frameworks.values() if _sees(permit, each)}
-    shown.completed = {each.id: _visible(each, permit) for each in state.completed.values() if _sees(permit, each)}
+    shown.frameworks = {
+        framework.id: _visible(framework, permit) for framework in state.frameworks.values() if _sees(permit, framework)
+    }
+    shown.completed = {
+        framework.id: _visible(framework, permit) for framework in state.completed.values() if _sees(permit, framework)
+    }
     return shown
 
 
