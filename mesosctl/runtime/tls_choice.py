@@ -1,7 +1,7 @@
-"""Decides whether a connection uses TLS, if only some servers do: it asks the server.
+"""Decides whether a connection uses TLS when only some servers do, by probing the server.
 
-It sends the beginning of a conversation, and the first byte of the answer tells. Executors import this module, so it is
-small.
+A probe sends a TLS ClientHello or a plain HTTP request. The first byte of the answer shows whether the server
+understood it. Executors import this module, so it is kept small.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from functools import cache
 from mesosctl.runtime.tls import Client, unverified
 
 PATIENCE_SECONDS = 5.0
+"""How long a probe waits for the connection, and then for the answer."""
 _TLS_ANSWERS = (b"\x15", b"\x16")
 """The first bytes of an alert and of a handshake."""
 _PLAIN_REQUEST = b"GET /health HTTP/1.0\r\n\r\n"
@@ -30,33 +31,35 @@ class TlsChoice:
     def __init__(
         self, own: Client | None, *, asks_first: bool = True, read_again: Callable[[], Client | None] | None = None
     ) -> None:
-        """`asks_first`: ask servers before the first connection, not only after one has failed. `read_again`: reads
-        the settings again after a failure, because the authorities may have been replaced. It may raise ValueError.
+        """`own`: this client's TLS settings, None if TLS is off. `asks_first`: probe servers before the first
+        connection, not only after one has failed. `read_again`: reads the settings again after a failure, because the
+        authorities may have been replaced. It may raise ValueError.
         """
         self._read_again = read_again
         self._own = own
-        self._asks = asks_first and own is not None and own.downgrades
+        self._probes = asks_first and own is not None and own.downgrades
 
     def failed(self) -> bool:
-        """Call this when a server may not have understood a connection: it is asked before the next one. Returns
+        """Call this when a server may not have understood a connection: it is probed before the next one. Returns
         whether the next one may use other settings.
         """
         if self._read_again:
             with suppress(ValueError):
                 self._own = self._read_again()
-        may_change = not self._asks and (self._own is None or self._own.downgrades)
-        self._asks = True
+        may_change = not self._probes and (self._own is None or self._own.downgrades)
+        self._probes = True
         return may_change
 
     async def settings(self, host: str, port: int) -> Client | None:
-        """Return the settings for the next connection to this server, or None for plain HTTP. Raises OSError if it
-        is away."""
+        """Return the settings for the next connection to this server, or None for plain HTTP. Raises OSError if
+        nobody listens there."""
         own = self._own
-        if not self._asks or (own and not own.downgrades):
+        if not self._probes or (own and not own.downgrades):
             return own
         if own:
             return own if await offers_tls(host, port) else None
-        return unverified() if not await accepts_plain(host, port) and await offers_tls(host, port) else None
+        only_tls = not await accepts_plain(host, port) and await offers_tls(host, port)
+        return unverified() if only_tls else None
 
 
 async def scheme_of(host: str, port: int, *, secure: bool) -> str:
@@ -65,8 +68,9 @@ async def scheme_of(host: str, port: int, *, secure: bool) -> str:
 
     Raises OSError if nobody listens there.
     """
-    understands = await (offers_tls if secure else accepts_plain)(host, port)
-    return "https" if secure == understands else "http"
+    if secure:
+        return "https" if await offers_tls(host, port) else "http"
+    return "http" if await accepts_plain(host, port) else "https"
 
 
 async def offers_tls(host: str, port: int) -> bool:

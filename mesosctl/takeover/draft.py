@@ -49,17 +49,19 @@ class Draft:
 
     @property
     def grouped(self) -> list[str]:
-        """The remarks, each once, after the names of its hosts."""
+        """One line for each distinct remark, prefixed with the hosts that it applies to."""
         groups: dict[str, list[str]] = {}
         for where, what in dict.fromkeys(self.remarks):
-            groups.setdefault(what, []).extend([where] if where else [])
+            hosts = groups.setdefault(what, [])
+            if where:
+                hosts.append(where)
         return [f"{some(hosts, 'hosts')}: {what}" if hosts else what for what, hosts in groups.items()]
 
     def set(self, place: Place, value: Any) -> None:
         """Set a key, unless that is its default."""
-        section = self.values
         if default(place) == value:
             return
+        section = self.values
         for name in place[:-1]:
             section = section.setdefault(name, {})
         section[place[-1]] = value
@@ -70,20 +72,26 @@ class Draft:
         return f"env:{variable}"
 
     def agree(self, by_host: Mapping[str, Mapping[str, str]], what: str) -> dict[str, str]:
-        """The settings that most hosts have. The other hosts get a remark."""
+        """The settings that most hosts have. The other hosts get a remark about `what`, a service or a file."""
         agreed: dict[str, str] = {}
         for name in dict.fromkeys(name for settings in by_host.values() for name in settings):
             values = {host: settings.get(name) for host, settings in by_host.items()}
-            [(common, _), *others] = Counter(values.values()).most_common()
+            common, _ = Counter(values.values()).most_common()[0]
             if common is not None:
                 agreed[name] = common
-            secret = any(holds_secret(name, value) for value in values.values() if value)
-            for host, value in values.items() if others else ():
+            is_secret = any(holds_secret(name, value) for value in values.values() if value)
+            for host, value in values.items():
                 if value != common:
-                    here, there = (f"{name} {text}" if text is not None else f"no {name}" for text in (value, common))
-                    told = f"{what} has {here}, the others have {there}" if not secret else f"{what} has another {name}"
-                    self.remark(host, f"{told}; the inventory has one value for all hosts")
+                    difference = f"another {name}" if is_secret else _difference(name, value, common)
+                    self.remark(host, f"{what} has {difference}; the inventory has one value for all hosts")
         return agreed
+
+
+def _difference(name: str, value: str | None, common: str | None) -> str:
+    """How a host's setting differs from that of most hosts. None: it is not set."""
+    here = f"no {name}" if value is None else f"{name} {value}"
+    elsewhere = f"no {name}" if common is None else f"{name} {common}"
+    return f"{here}, the others have {elsewhere}"
 
 
 def default(place: Place) -> Any:

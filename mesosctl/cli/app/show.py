@@ -1,7 +1,10 @@
 """`mesosctl app show`.
 
-Its document is {"app" or "pod": as Marathon shows it, "queue": its item of the launch queue or null}; with --version
-{"app" or "pod": the definition}, and with --version all {"versions": [them, the newest first]}.
+The document that it prints for programs:
+
+- by default: {"app" or "pod": as Marathon shows it, "queue": its item of the launch queue or null}
+- with `--version VERSION`: {"app" or "pod": the definition}
+- with `--version all`: {"versions": [the names of the versions, newest first]}
 """
 
 from __future__ import annotations
@@ -69,7 +72,7 @@ def _show(app: AppDetails) -> None:
         say(f"volume: {volume.path} on {volume.host} ({volume.size:g} MB)")
     for line in warning_lines(app.access):
         say(line, colour="yellow")
-    _show_troubles(app)
+    _show_deployments_and_problems(app)
     if state.instances:
         say()
         _show_instances(app)
@@ -77,29 +80,30 @@ def _show(app: AppDetails) -> None:
     say(yaml_text({name: value for name, value in app.definition.items() if value not in ({}, [], None)}).rstrip())
 
 
-def _show_troubles(app: AppDetails) -> None:
+def _show_deployments_and_problems(app: AppDetails) -> None:
     state = app.state
     progress = "" if state.progress in ("", state.cause) else f": {state.progress}"
     for id in state.deployments:
         say(f"deployment {id}{progress}")
     if state.cause and state.waiting and (state.status == "waiting" or not state.diagnosis):
         say(f"{state.waiting.count} waiting: {state.cause}", colour="yellow")
-    elif state.cause and state.status != "unserved":  # that is among the warnings
+    elif state.cause and state.status != "unserved":  # the warnings already say why an app is unserved
         say(f"{state.status}: {state.cause}", colour=COLOURS.get(state.status))
     if state.failure:
         say(f"last failure: {state.failure}", colour="red")
         say(f"  {state.failure.task}{ago(state.failure.at)}")
-    for heading, lines in excerpt_lines(app.excerpt) if app.excerpt else ():
-        for line in (heading, *lines):
-            say(f"  {line}")
+    if app.excerpt:
+        for heading, lines in excerpt_lines(app.excerpt):
+            for line in (heading, *lines):
+                say(f"  {line}")
 
 
 def _show_instances(app: AppDetails) -> None:
     rows = [("INSTANCE", "STATE", "HEALTH", "ADDRESS", "SINCE")]
     for instance in app.state.instances:
         health = {True: "healthy", False: "unhealthy", None: "-"}[instance.healthy]
-        word = instance.state.removeprefix("TASK_").lower() + (", old" if instance.outdated else "")
+        task_state = instance.state.removeprefix("TASK_").lower() + (", old" if instance.outdated else "")
         age = age_of(instance.since)
         addresses = " ".join(app.addresses[instance.task]) or instance.host
-        rows.append((instance.task, word, health, addresses, f"{age} ago" if age else ""))
+        rows.append((instance.task, task_state, health, addresses, f"{age} ago" if age else ""))
     table(rows, fold=1)

@@ -23,7 +23,7 @@ from mesosctl.tasks.components import open_ports
 class CheckSeverity(StrEnum):
     OK = "ok"
     WARNING = "warning"
-    """The cluster will work, or bootstrap sees to it, but the operator should know."""
+    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
     ERROR = "error"
     """The cluster will not work."""
 
@@ -103,6 +103,7 @@ class HostView:
     cluster: Cluster
     host: Host
     everyone: Mapping[str, Facts]
+    """The facts of all hosts that answered, by name."""
     median_clock: float
 
     @property
@@ -133,32 +134,33 @@ def findings(
     from mesosctl.inspection.check import defaults, safety, security, zookeeper_tls
     from mesosctl.tasks.settle import settled
 
-    cluster = settled(cluster, {**unchecked, **facts})
+    all_facts = {**unchecked, **facts}
+    cluster = settled(cluster, all_facts)
     results: list[CheckResult] = []
     clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
     for host in cluster.hosts:
         if host.name in failures:
             results += _unreached(host, failures[host.name])
         elif host.name in facts:
-            results += _host(HostView(cluster, host, facts, clock))
+            results += _host_findings(HostView(cluster, host, facts, clock))
     results.append(_authentication(cluster))
     results += _volume_trash(cluster)
     results += defaults.findings(cluster)
-    results += zookeeper_tls.findings(cluster, {**unchecked, **facts})
-    results += security.findings(cluster, {**unchecked, **facts})
+    results += zookeeper_tls.findings(cluster, all_facts)
+    results += security.findings(cluster, all_facts)
     results += safety.findings(cluster, facts, results, unchecked)
-    order = {check.id: place for place, check in enumerate(CHECKS)}
-    hosts = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
-    return sorted(results, key=lambda finding: (hosts[finding.host], order[finding.check]))
+    check_order = {check.id: place for place, check in enumerate(CHECKS)}
+    host_order = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
+    return sorted(results, key=lambda finding: (host_order[finding.host], check_order[finding.check]))
 
 
 def _authentication(cluster: Cluster) -> CheckResult:
     """Passwords: a cluster works without them, but the operator should know what that allows."""
-    may = [
-        f"anyone who can connect to {_either([f'{port.number} ({port.what})' for port in ports])} can {what}"
-        for what, ports in open_ports(cluster).items()
-    ]
-    if not may:
+    risks = []
+    for action, ports in open_ports(cluster).items():
+        any_port = _either([f"{port.number} ({port.what})" for port in ports])
+        risks.append(f"anyone who can connect to {any_port} can {action}")
+    if not risks:
         message = "every service requires a password for changes"
         return CheckResult(check="authentication", host="", severity=CheckSeverity.OK, message=message)
     scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
@@ -166,7 +168,7 @@ def _authentication(cluster: Cluster) -> CheckResult:
         check="authentication",
         host="",
         severity=CheckSeverity.WARNING,
-        message=f"without a password, {', and '.join(may)}{scripts if cluster.with_role(Role.MASTER) else ''}",
+        message=f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
         fix="let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
     )
 
@@ -194,11 +196,11 @@ def _either(words: Sequence[str]) -> str:
 
 
 def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
-    sudo = failure.cause.startswith("sudo")
-    if sudo:
+    sudo_failed = failure.cause.startswith("sudo")
+    if sudo_failed:
         yield CheckResult(check="ssh", host=host.name, severity=CheckSeverity.OK, message="logged in")
     yield CheckResult(
-        check="sudo" if sudo else "ssh",
+        check="sudo" if sudo_failed else "ssh",
         host=host.name,
         severity=CheckSeverity.ERROR,
         message=f"{failure.cause}: {failure.message}",
@@ -206,7 +208,7 @@ def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
     )
 
 
-def _host(view: HostView) -> Iterator[CheckResult]:
+def _host_findings(view: HostView) -> Iterator[CheckResult]:
     from mesosctl.inspection.check import addresses, firewall, host, mounts, network, proxy
 
     ssh = view.host.ssh

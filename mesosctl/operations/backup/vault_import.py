@@ -44,27 +44,27 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
 
 def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
     """Each host keeps its later certificate, unless either machine has revoked that."""
-    later = {
+    newer_in_theirs = {
         name: certified
         for name, certified in theirs.hosts.items()
         if name not in ours.hosts or ours.hosts[name].until < certified.until
     }
     revoked = tuple(dict.fromkeys((*ours.revoked, *theirs.revoked)))
-    ended = {certificate for revocation in revoked for certificate in revocation.certificates}
+    revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
     hosts = {
         name: certified
-        for name, certified in {**ours.hosts, **later}.items()
-        if fingerprint(certified.identity.certificate) not in ended
+        for name, certified in {**ours.hosts, **newer_in_theirs}.items()
+        if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
     return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked)
 
 
 def _follows(later: Vault, earlier: Vault) -> bool:
-    """Whether steps of rotations lead from one to the other."""
-    [last] = authorities(earlier.newest.authority.certificate)
+    """Whether `later` comes from `earlier` by one or more steps of rotation."""
+    [earlier_authority] = authorities(earlier.newest.authority.certificate)
     if later.newest.authority.certificate == earlier.newest.authority.certificate:
         return _step(later) > _step(earlier)
-    return last in later.authorities or last.fingerprint in later.retired
+    return earlier_authority in later.authorities or earlier_authority.fingerprint in later.retired
 
 
 def _step(vault: Vault) -> RotationStep:

@@ -35,9 +35,9 @@ _INHERITED = re.compile(
 certificate authority. Any other variable may be a credential, and stays with the agent."""
 
 TLS_FILE = "executor-tls.json"
-"""In the agent's work directory."""
+"""The file in the agent's work directory that `write_tls` writes."""
 AUTHORITIES = ".mesos-ca.pem"
-"""The copy in a sandbox."""
+"""The file in a sandbox to which `share_authorities` copies the certificate authorities."""
 
 
 class AgentAddress(msgspec.Struct, frozen=True):
@@ -78,11 +78,12 @@ def executor_environment(
 ) -> dict[str, str]:
     """Return all variables of an executor's process. `inherited`: the agent's environment. `shared`: see
     `host_variables`. Times are in seconds. Raises LookupError and ValueError."""
-    # The command executor uses the HTTP API, and its task must not learn the name that admits a driver.
+    # With tokens, the name of the agent's process is a secret that lets a driver register as this executor. The command
+    # executor uses the HTTP API instead, and its task must not learn that name.
     process = agent_process(None if executor.is_command else agent.tokens, executor.container_id)
     grace = executor.info.shutdown_grace_period
-    seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
-    own = {
+    grace_seconds = grace.nanoseconds / 1e9 if grace else shutdown_grace_period
+    from_agent = {
         "MESOS_AGENT_ENDPOINT": address_text(agent.ip, agent.port),
         "MESOS_SLAVE_ID": agent.agent_id,
         "MESOS_SLAVE_PID": f"{process}@{address_text(agent.ip, agent.port)}",
@@ -92,28 +93,28 @@ def executor_environment(
         "MESOS_SANDBOX": executor.directory,
         "MESOS_CONTAINER_IP": agent.ip,
         "MESOS_CHECKPOINT": "1" if framework.checkpoint else "0",
-        "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD": format_duration(seconds),
+        "MESOS_EXECUTOR_SHUTDOWN_GRACE_PERIOD": format_duration(grace_seconds),
         "MESOS_HTTP_COMMAND_EXECUTOR": "1" if executor.is_command else "0",
         "LIBPROCESS_IP": agent.ip,
         "LIBPROCESS_PORT": "0",
     }
     if framework.checkpoint:
-        own |= {
+        from_agent |= {
             "MESOS_RECOVERY_TIMEOUT": format_duration(recovery_timeout),
             "MESOS_SUBSCRIPTION_BACKOFF_MAX": format_duration(subscription_backoff_max),
         }
     if agent.tokens:
-        own[TOKEN] = agent.tokens.token(own["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id)
+        from_agent[TOKEN] = agent.tokens.token(from_agent["MESOS_FRAMEWORK_ID"], executor.id, executor.container_id)
     # A framework's own program on the host may run as a user who cannot read the agent's key, without which libmesos'
     # driver does not start. It needs no TLS: the agent recognizes its connections (see `own_executors`).
     if (executor.is_built_in or in_docker(executor.info.container)) and (variables := executor_variables(inherited)):
-        own |= {**variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
+        from_agent |= {**variables, HOSTNAME: agent.hostname, TLS_NOW: agent.tls_file}
     environment = {**user_variables(executor.user, executor.directory), **(shared or {})}
-    if not executor.is_command:  # the command executor passes it to its task only
+    if not executor.is_command:  # the command executor passes the command's variables to its task only
         environment = with_environment(
             environment, executor.info.command.environment if executor.info.command else None
         )
-    return environment | own
+    return environment | from_agent
 
 
 def tls_file(work_dir: str) -> str:
@@ -132,12 +133,12 @@ def write_tls(work_dir: str, inherited: Mapping[str, str]) -> None:
 
 def share_authorities(environment: dict[str, str], executor: ExecutorRecord, sandbox: str) -> None:
     """Copy the authorities that verify the agent into the sandbox of a framework's own executor in a Docker container,
-    which does not see the agent's file. `sandbox`: where such containers see theirs. Raises OSError.
+    which does not see the agent's file. `sandbox`: the sandbox's path inside the container. Raises OSError.
     """
-    file = environment.get(CA_FILE)
-    if file and in_docker(executor.info.container) and not executor.is_built_in:
-        copy = open_in_sandbox(executor.directory, AUTHORITIES, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
-        with os.fdopen(copy, "wb") as opened:
-            opened.write(Path(file).read_bytes())
-            os.fchmod(copy, 0o644)
+    ca_file = environment.get(CA_FILE)
+    if ca_file and in_docker(executor.info.container) and not executor.is_built_in:
+        descriptor = open_in_sandbox(executor.directory, AUTHORITIES, os.O_WRONLY | os.O_CREAT | os.O_EXCL)
+        with os.fdopen(descriptor, "wb") as copy:
+            copy.write(Path(ca_file).read_bytes())
+            os.fchmod(descriptor, 0o644)
         environment[CA_FILE] = f"{sandbox}/{AUTHORITIES}"

@@ -18,37 +18,37 @@ STAGED = frozenset({Condition.PROVISIONED, Condition.STAGING, Condition.STARTING
 
 def counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
     """The numbers that are also shown as `tasksStaged`, `tasksRunning` and so on."""
-    return {f"tasks{name.capitalize()}": number for name, number in _counts(marathon, instances).items()}
+    return {f"tasks{name.capitalize()}": number for name, number in _counts_by_state(marathon, instances).items()}
 
 
 def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
-    scaled = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
+    scaled_at = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
     latest = [instance for instance in instances if config_version(instance.app) == config_version(app)]
-    parts = {
+    subsets = {
         "startedAfterLastScaling": [
-            instance for instance in instances if instance.task and instance.task.staged_at >= scaled
+            instance for instance in instances if instance.task and instance.task.staged_at >= scaled_at
         ],
         "withLatestConfig": latest,
         "withOutdatedConfig": [instance for instance in instances if instance not in latest],
         "totalSummary": instances,
     }
-    return {name: {"stats": _statistics(marathon, part)} for name, part in parts.items() if part}
+    return {name: {"stats": _subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}
 
 
-def _statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
-    view: Json = {"counts": _counts(marathon, instances)}
+def _subset_statistics(marathon: Marathon, instances: Sequence[Instance]) -> Json:
+    view: Json = {"counts": _counts_by_state(marathon, instances)}
     now = time.time()
-    lives = [
+    lifetimes = [
         max(0.0, now - instance.task.started_at)
         for instance in instances
         if instance.task and instance.task.started_at is not None
     ]
-    if lives:
-        view["lifeTime"] = {"averageSeconds": mean(lives), "medianSeconds": median(lives)}
+    if lifetimes:
+        view["lifeTime"] = {"averageSeconds": mean(lifetimes), "medianSeconds": median(lifetimes)}
     return view
 
 
-def _counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
+def _counts_by_state(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
     running = [instance for instance in instances if instance.condition is Condition.RUNNING]
     health = [_health(marathon, instance) for instance in running]
     return {
@@ -60,7 +60,7 @@ def _counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]
 
 
 def _health(marathon: Marathon, instance: Instance) -> bool | None:
-    """As in Marathon, a check that fails in its grace period counts here."""
+    """As in Marathon, these counts show an instance as unhealthy even if its check fails in the grace period."""
     healthy = marathon.healthy(instance)
     if healthy is None and any(result and not result.alive for result in marathon.health(instance)):
         return False

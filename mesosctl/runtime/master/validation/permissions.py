@@ -9,33 +9,34 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 
 _Type = Offer.Operation.Type
-_WORDS = {
+_ACTION_PHRASES = {
     "reserve_resources": "reserve resources",
     "unreserve_resources": "unreserve resources",
     "create_volumes": "create persistent volumes",
     "destroy_volumes": "destroy persistent volumes",
     "resize_volumes": "resize a volume",
 }
+"""How a refusal words each action of the access control lists."""
 
 
 def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
-    """List the actions that access control lists must allow for an operation, with their objects."""
+    """Yield each action that access control lists must allow for an operation, with its role or principal."""
     match operation.type:
         case _Type.RESERVE if operation.reserve:
             for resource in operation.reserve.source:
                 if resource.reservations or resource.reservation:
-                    yield "unreserve_resources", _reserver(resource)
+                    yield "unreserve_resources", _reserved_by(resource)
             for resource in operation.reserve.resources:
                 yield "reserve_resources", _role(resource)
         case _Type.UNRESERVE if operation.unreserve:
             for resource in operation.unreserve.resources:
-                yield "unreserve_resources", _reserver(resource)
+                yield "unreserve_resources", _reserved_by(resource)
         case _Type.CREATE if operation.create:
             for resource in operation.create.volumes:
                 yield "create_volumes", _role(resource)
         case _Type.DESTROY if operation.destroy:
             for resource in operation.destroy.volumes:
-                yield "destroy_volumes", _creator(resource)
+                yield "destroy_volumes", _created_by(resource)
         case _Type.GROW_VOLUME if operation.grow_volume:
             yield "resize_volumes", _role(operation.grow_volume.volume)
         case _Type.SHRINK_VOLUME if operation.shrink_volume:
@@ -43,7 +44,7 @@ def needed(operation: Offer.Operation) -> Iterator[tuple[str, str]]:
 
 
 def static_roles(resources: Iterable[Resource]) -> set[str]:
-    """Return the roles for which an agent has static reservations."""
+    """Return the roles that `resources` are reserved for. Of an agent's own resources, these are the static ones."""
     return {_role(resource) for resource in resources} - {"*"}
 
 
@@ -51,7 +52,7 @@ def problem_of_permission(operation: Offer.Operation, permit: Permit) -> str | N
     """Return the message for a framework that may not do an operation, or None if it may."""
     for action, value in needed(operation):
         if not permit.allows(action, value):
-            return f"Not authorized to {_WORDS[action]} as '{permit.principal or 'ANY'}'"
+            return f"Not authorized to {_ACTION_PHRASES[action]} as '{permit.principal or 'ANY'}'"
     return None
 
 
@@ -59,14 +60,16 @@ def problem_of_maker(operation: Offer.Operation, principal: str | None) -> str |
     """Return what is wrong if new reservations or volumes name another principal. `principal`: None if unknown."""
     if principal is None:
         return None
-    for resource in operation.reserve.resources if operation.reserve else ():
-        if (named := _reserver(resource)) != principal:
+    reserved = operation.reserve.resources if operation.reserve else ()
+    for resource in reserved:
+        if (named := _reserved_by(resource)) != principal:
             return (
                 f"A reserve operation was attempted by principal '{principal}', but there is a reserved resource in the"
                 f" request with principal '{named}' set in `ReservationInfo`"
             )
-    for resource in operation.create.volumes if operation.create else ():
-        if (named := _creator(resource)) != principal:
+    volumes = operation.create.volumes if operation.create else ()
+    for volume in volumes:
+        if (named := _created_by(volume)) != principal:
             return (
                 f"Create volume operation has been attempted by principal '{principal}', but there is a volume in the"
                 f" operation with principal '{named}' set in `DiskInfo`"
@@ -78,11 +81,11 @@ def _role(resource: Resource) -> str:
     return (resource.reservations[-1].role if resource.reservations else resource.role) or "*"
 
 
-def _reserver(resource: Resource) -> str:
+def _reserved_by(resource: Resource) -> str:
     reservation = resource.reservations[-1] if resource.reservations else resource.reservation
     return (reservation.principal if reservation else None) or ""
 
 
-def _creator(resource: Resource) -> str:
+def _created_by(resource: Resource) -> str:
     persistence = resource.disk.persistence if resource.disk else None
     return (persistence.principal if persistence else None) or ""

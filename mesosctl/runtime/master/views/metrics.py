@@ -19,7 +19,7 @@ from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.runtime.resources import Resources
 
 _state_of = attrgetter("state")
-_TOGETHER = 1000
+_BATCH_SIZE = 1000
 """Tasks that are counted in one step."""
 _SCALARS = ("cpus", "gpus", "mem", "disk")
 _OPERATIONS = tuple(
@@ -30,7 +30,7 @@ _OPERATION_STATES = tuple(
     for state in OperationState
     if state.value not in ("OPERATION_UNSUPPORTED", "OPERATION_UNKNOWN")
 )
-_COUNTED = (
+_KNOWN_COUNTERS = (
     "dropped_messages",
     "event_queue_dispatches",
     "event_queue_http_requests",
@@ -91,20 +91,26 @@ _MESSAGES = {
     Call.Type.TEARDOWN: "unregister_framework",
 }
 """The older names of calls, under which Mesos counts them."""
-_SUMS = {
+_MESSAGE_SUMS = {
     "executor_to_framework": ("valid_executor_to_framework_messages", "invalid_executor_to_framework_messages"),
     "register_slave": ("slave_registrations",),
     "reregister_slave": ("slave_reregistrations",),
     "status_update": ("valid_status_updates", "invalid_status_updates"),
 }
-_OFFERS = ("accepted", "declined", "rescinded", "sent")
-_LIVING = tuple(state for state in TaskState if state not in TERMINAL and state is not TaskState.TASK_UNKNOWN)
+"""Metrics of messages that are sums of other counters."""
+_OFFER_OUTCOMES = ("accepted", "declined", "rescinded", "sent")
+_ACTIVE_STATES = tuple(state for state in TaskState if state not in TERMINAL and state is not TaskState.TASK_UNKNOWN)
 
 
 async def metrics_view(state: State) -> dict[str, float]:
     frameworks = tuple(state.frameworks.values())
     active = {framework.id: Counter[TaskState]() for framework in frameworks}
-    await in_turns(lambda found: active[found[0]].update(map(_state_of, found[1])), _active_tasks(frameworks))
+
+    def count_states(batch: tuple[str, Sequence[MasterTask]]) -> None:
+        framework_id, tasks = batch
+        active[framework_id].update(map(_state_of, tasks))
+
+    await in_turns(count_states, _active_tasks(frameworks))
     total = await total_in_turns(agent.total for agent in state.agents.values())
     offers = await total_in_turns(offer.resources for offer in state.offers.values())
     used = Resources.total(framework.used for framework in frameworks)
@@ -112,7 +118,10 @@ async def metrics_view(state: State) -> dict[str, float]:
 
     def view() -> dict[str, float]:
         sections = (_cluster(state, active.values()), _events(state), _resources(total, used, held))
-        metrics = {name: float(value) for name, value in chain(*sections, _roles(state, total, held), _work(state))}
+        metrics = {
+            name: float(value)
+            for name, value in chain(*sections, _roles(state, total, held), _queues_and_timings(state))
+        }
         for framework in frameworks:
             metrics |= _framework(framework, active[framework.id])
         return metrics
@@ -124,33 +133,33 @@ def _active_tasks(frameworks: Iterable[Framework]) -> Iterator[tuple[str, Sequen
     """Yield tasks in batches, each with the id of its framework."""
     for framework in frameworks:
         tasks = (*framework.tasks.values(), *framework.unreachable.values())
-        yield from ((framework.id, some) for some in batches(tasks, _TOGETHER))
+        yield from ((framework.id, batch) for batch in batches(tasks, _BATCH_SIZE))
 
 
 def _cluster(state: State, active: Collection[Counter[TaskState]]) -> Iterator[tuple[str, float]]:
     """`active`: the tasks of each framework by their state."""
-    agents, frameworks = len(state.agents), len(state.frameworks)
+    agent_count, framework_count = len(state.agents), len(state.frameworks)
     connected = sum(agent.connected for agent in state.agents.values())
     subscribed = sum(framework.connected for framework in state.frameworks.values())
     yield "master/elected", state.elected is not None
     yield "master/uptime_secs", state.clock.monotonic() - state.running_since
     yield "master/slaves_active", connected
     yield "master/slaves_connected", connected
-    yield "master/slaves_inactive", agents - connected
-    yield "master/slaves_disconnected", agents - connected
+    yield "master/slaves_inactive", agent_count - connected
+    yield "master/slaves_disconnected", agent_count - connected
     yield "master/slaves_unreachable", len(state.unreachable)
     yield "master/frameworks_active", subscribed
     yield "master/frameworks_connected", subscribed
-    yield "master/frameworks_inactive", frameworks - subscribed
-    yield "master/frameworks_disconnected", frameworks - subscribed
+    yield "master/frameworks_inactive", framework_count - subscribed
+    yield "master/frameworks_disconnected", framework_count - subscribed
     yield "master/outstanding_offers", len(state.offers)
-    for task_state in _LIVING:
+    for task_state in _ACTIVE_STATES:
         yield f"master/{task_state.lower().replace('task_', 'tasks_')}", sum(counts[task_state] for counts in active)
 
 
 def _events(state: State) -> Iterator[tuple[str, float]]:
     """Counters of events since the start."""
-    for name in dict.fromkeys((*_COUNTED, *state.counters)):
+    for name in dict.fromkeys((*_KNOWN_COUNTERS, *state.counters)):
         yield f"master/{name}", state.counters[name]
     for kind in _OPERATIONS:
         yield (
@@ -171,20 +180,20 @@ def _events(state: State) -> Iterator[tuple[str, float]]:
         calls.update({kind: count for (what, kind), count in framework.counters.items() if what == "calls"})
     for call, name in _MESSAGES.items():
         yield f"master/messages_{name}", calls[call]
-    for name, counted in _SUMS.items():
+    for name, counted in _MESSAGE_SUMS.items():
         yield f"master/messages_{name}", sum(state.counters[counter] for counter in counted)
 
 
 def _resources(total: Resources, used: Resources, held: Resources) -> Iterator[tuple[str, float]]:
     for name in _SCALARS:
-        for kind, has, uses in (
+        for suffix, in_cluster, in_use in (
             ("", total.filter(lambda kind: not kind.revocable), used.filter(lambda kind: not kind.revocable)),
             ("_revocable", total.revocable(), used.revocable()),
         ):
-            whole, part = has.scalar(name), uses.scalar(name)
-            yield f"master/{name}{kind}_total", whole
-            yield f"master/{name}{kind}_used", part
-            yield f"master/{name}{kind}_percent", part / whole if whole else 0.0
+            whole, part = in_cluster.scalar(name), in_use.scalar(name)
+            yield f"master/{name}{suffix}_total", whole
+            yield f"master/{name}{suffix}_used", part
+            yield f"master/{name}{suffix}_percent", part / whole if whole else 0.0
     taken = held.quantities().floats()
     for name, amount in total.quantities().floats().items():
         yield f"allocator/mesos/resources/{name}/total", amount
@@ -199,14 +208,17 @@ def _roles(state: State, total: Resources, held: Resources) -> Iterator[tuple[st
         shares = [taken.get(name, 0) / amount for name, amount in amounts.items()]
         yield f"allocator/mesos/roles/{role}/shares/dominant", max(shares, default=0.0)
     for role, quota in state.quotas.items():
-        has = held_below(by_role, role).quantities().floats()
+        role_holds = held_below(by_role, role).quantities().floats()
         for kind, scalars in (("guarantee", quota.guarantees), ("limit", quota.limits)):
             for name, scalar in scalars.items():
                 yield f"allocator/mesos/quota/roles/{role}/resources/{name}/{kind}", scalar.value
-                yield f"allocator/mesos/quota/roles/{role}/resources/{name}/offered_or_allocated", has.get(name, 0.0)
+                yield (
+                    f"allocator/mesos/quota/roles/{role}/resources/{name}/offered_or_allocated",
+                    role_holds.get(name, 0.0),
+                )
 
 
-def _work(state: State) -> Iterator[tuple[str, float]]:
+def _queues_and_timings(state: State) -> Iterator[tuple[str, float]]:
     """Queues and durations of the master's own parts."""
     timings = state.timings
     yield "allocator/event_queue_dispatches", 0  # there is no queue
@@ -220,7 +232,7 @@ def _work(state: State) -> Iterator[tuple[str, float]]:
     yield "registrar/queued_operations", state.registrar.queued
     yield "registrar/registry_size_bytes", state.registrar.size_bytes
     yield from timings.store.metrics("registrar/state_store_ms")
-    yield from islice(timings.fetch.metrics("registrar/state_fetch_ms"), 1)
+    yield from islice(timings.fetch.metrics("registrar/state_fetch_ms"), 1)  # only the latest value, no statistics
 
 
 def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, float]:
@@ -231,7 +243,7 @@ def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, fl
         known = [kind for kind in kinds if kind.value != "UNKNOWN"]
         metrics[f"{prefix}/{what}"] = float(sum(counters[what, kind] for kind in known))
         metrics |= {f"{prefix}/{what}/{kind.lower()}": float(counters[what, kind]) for kind in known}
-    metrics |= {f"{prefix}/offers/{outcome}": float(counters["offers", outcome]) for outcome in _OFFERS}
+    metrics |= {f"{prefix}/offers/{outcome}": float(counters["offers", outcome]) for outcome in _OFFER_OUTCOMES}
     launches = ("launch", "launch_group")
     metrics[f"{prefix}/operations"] = float(sum(count for (what, _), count in counters.items() if what == "operations"))
     metrics |= {
@@ -239,7 +251,8 @@ def _framework(framework: Framework, active: Counter[TaskState]) -> dict[str, fl
         for operation in (*launches, *_OPERATIONS)
     }
     metrics |= {
-        f"{prefix}/tasks/active/{state.lower()}": float(active[state]) for state in (*_LIVING, TaskState.TASK_UNKNOWN)
+        f"{prefix}/tasks/active/{state.lower()}": float(active[state])
+        for state in (*_ACTIVE_STATES, TaskState.TASK_UNKNOWN)
     }
     for role in framework.roles:
         metrics[f"{prefix}/roles/{role}/suppressed"] = float(role in framework.suppressed)
