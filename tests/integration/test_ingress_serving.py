@@ -50,7 +50,8 @@ class EchoHandler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         task = self.server
-        task.requests.append(f"{self.command} {self.path}")
+        is_greeting = self.headers["User-Agent"] == "mesos-ingress"
+        (task.greetings if is_greeting else task.requests).append(f"{self.command} {self.path}")
         if self.path == "/crash":
             return
         if self.path == "/held":
@@ -74,7 +75,7 @@ class EchoHandler(BaseHTTPRequestHandler):
 class EchoTask(ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), EchoHandler)
-        self.requests, self.release = [], threading.Event()
+        self.requests, self.greetings, self.release = [], [], threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def handle_error(self, request, client_address):
@@ -539,7 +540,8 @@ def test_status_and_the_probe_say_what_does_not_work(ingress):
     assert ingress.problems("/hidden") == ["/hidden: requests for shadow.example.com/api go to /heavy (port index 0)"]
     assert f"cannot reach 1 of its 1 tasks: connection refused at 127.0.0.1:{dead_port}" in ingress.problems("/deaf")[0]
     assert [fault.reason for fault in ingress.marathon.report.faults["/hidden:0"]] == ["taken"]
-    assert guarded.requests == [], "the controller's own requests end in HAProxy"
+    assert guarded.requests == [], "the controller's requests for host names end in HAProxy"
+    eventually(lambda: "OPTIONS /" in guarded.greetings)
 
     results = ingress.probe()
     faults = {app: results[app]["fault"] for app in ("/guarded", "/idle", "/deaf", "/hidden")}

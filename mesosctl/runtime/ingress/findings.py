@@ -8,11 +8,11 @@ from collections.abc import Collection, Iterator, Mapping
 import msgspec
 
 from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
-from mesosctl.marathon_model.ingress import IngressRoute
+from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.ingress.certificate_list import is_address
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.proofs import Disproof, ServedName, ServedNames, disprove_route
-from mesosctl.runtime.ingress.reachability import TaskAddress, connection_error
+from mesosctl.runtime.ingress.reachability import TaskAddress, TaskContact, contact_error
 from mesosctl.runtime.ingress.settings import IngressIdentity
 from mesosctl.runtime.ingress.trials import Trials
 
@@ -23,7 +23,7 @@ class IngressFindings:
     def __init__(self, changed: asyncio.Event) -> None:
         self._served: ServedNames | None = None
         self._names = Trials[ServedName, Disproof](self._disprove, changed)
-        self._tasks = Trials[TaskAddress, str](connection_error, changed)
+        self._tasks = Trials[TaskContact, str](contact_error, changed)
 
     def watch(
         self,
@@ -36,8 +36,8 @@ class IngressFindings:
         """Try what is new in the plan that HAProxy has taken, and what is doubted once more."""
         self._served = served
         self._names.watch(set(served.names), doubted=[name for name in served.names if name.host in doubted_hosts])
-        addresses = {(upstream.host, upstream.port) for route in _probed_routes(plan) for upstream in route.upstreams}
-        self._tasks.watch(addresses, doubted=doubted_tasks)
+        contacts = {_contact(route, upstream) for route in _probed_routes(plan) for upstream in route.upstreams}
+        self._tasks.watch(contacts, doubted=[contact for contact in contacts if contact.address in doubted_tasks])
 
     def stop(self) -> None:
         self._names.watch(set())
@@ -101,7 +101,7 @@ class IngressFindings:
     def _untried_routes(self, plan: ProxyPlan) -> Iterator[IngressRoute]:
         yield from (route for route, _ in _routes_with(plan, self._names.untried))
         for route in _probed_routes(plan) if self._tasks.untried else ():
-            if any((upstream.host, upstream.port) in self._tasks.untried for upstream in route.upstreams):
+            if any(_contact(route, upstream) in self._tasks.untried for upstream in route.upstreams):
                 yield route
 
     def _name_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
@@ -113,7 +113,7 @@ class IngressFindings:
     def _task_faults(self, plan: ProxyPlan) -> Iterator[tuple[IngressRoute, RouteFault]]:
         for route in _probed_routes(plan) if self._tasks.failures else ():
             for upstream in route.upstreams:
-                if error := self._tasks.failures.get((upstream.host, upstream.port)):
+                if error := self._tasks.failures.get(_contact(route, upstream)):
                     yield route, _unreachable(upstream.task, f"{error} at {upstream.host}:{upstream.port}")
 
 
@@ -144,6 +144,14 @@ def _probed_routes(plan: ProxyPlan) -> Iterator[IngressRoute]:
     for route in plan.served:
         if (revision := revisions.get(_key(route))) and revision.probed:
             yield route
+
+
+def _contact(route: IngressRoute, upstream: Upstream) -> TaskContact:
+    """Only a task whose labels say what it speaks is spoken to."""
+    address = (upstream.host, upstream.port)
+    if route.hosts:
+        return TaskContact(address, route.protocol, route.hosts[0])
+    return TaskContact(address, "h2" if route.protocol == "h2" else "")
 
 
 def _unreachable(task: str, message: str) -> RouteFault:

@@ -166,7 +166,7 @@ async def _silent_tasks(served: ServedNames, name: ServedName) -> Disproof | Non
 
 async def _request(served: ServedNames, port: int, name: ServedName, depth: ProbeDepth) -> _HeadOfAnswer:
     """Raises OSError."""
-    tls, server_name = (_client_context(), name.host) if port == served.ports.https else (None, None)
+    tls, server_name = (client_context(), name.host) if port == served.ports.https else (None, None)
     lines = (f"OPTIONS {name.path} HTTP/1.1", f"host: {name.host}", f"{PROBE_HEADER}: {depth}-{served.token}")
     async with asyncio.timeout(_ANSWER_SECONDS):
         reader, writer = await asyncio.open_connection(served.address, port, ssl=tls, server_hostname=server_name)
@@ -184,7 +184,7 @@ async def _request(served: ServedNames, port: int, name: ServedName, depth: Prob
 
 
 @functools.cache
-def _client_context() -> ssl.SSLContext:
+def client_context() -> ssl.SSLContext:
     """It verifies nothing, because the caller compares the certificate itself with the chosen one."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False

@@ -1,22 +1,102 @@
-"""Finds out whether this host can connect to a task. Marathon's health checks do not tell: they take another way."""
+"""Finds out whether this host can talk to a task. Marathon's health checks do not tell: they take another way.
+
+A verdict can roll a release back. So a task that is merely slow or silent passes.
+"""
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import os
+import re
+from typing import NamedTuple
+
+from mesosctl.runtime.ingress.proofs import client_context
 
 TaskAddress = tuple[str, int]
 
 _CONNECT_SECONDS = 2.0
+_ANSWER_SECONDS = 1.0
+_MOST_BYTES = 65536
+_EMPTY_SETTINGS = b"\0\0\0\x04\0\0\0\0\0"
+_HTTP2_PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + _EMPTY_SETTINGS
+_HTTP2_ANSWER = re.compile(rb"...[\x04\x07].\0\0\0\0", re.DOTALL)
+"""The head of a SETTINGS or GOAWAY frame."""
+_USUAL_HTTP1_ANSWER = re.compile(rb"HTTP/1\.[01] (?!400)")
+"""400 is what many servers answer to plain HTTP at a port with TLS."""
 
 
-async def connection_error(address: TaskAddress) -> str | None:
+class TaskContact(NamedTuple):
+    """A task's port, and what HAProxy speaks to it."""
+
+    address: TaskAddress
+    protocol: str = ""
+    """`http1` or `h2`; "" if a connection is all that is tried."""
+    host_name: str = ""
+
+
+async def contact_error(contact: TaskContact) -> str | None:
     try:
-        async with asyncio.timeout(_CONNECT_SECONDS):
-            _, writer = await asyncio.open_connection(*address)
+        if contact.protocol == "h2":
+            return await _http2_error(contact)
+        if contact.protocol == "http1":
+            return await _http1_error(contact)
+        await _exchange(contact.address, b"", enough=0)
     except TimeoutError:
         return "no answer"
     except OSError as error:
         return os.strerror(error.errno).lower() if error.errno else str(error)
-    writer.close()
     return None
+
+
+async def _http2_error(contact: TaskContact) -> str | None:
+    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
+    if answer is None or _HTTP2_ANSWER.match(answer):
+        return None
+    return "TLS instead of plain HTTP/2" if await _speaks_tls(contact) else "no answer in HTTP/2"
+
+
+async def _http1_error(contact: TaskContact) -> str | None:
+    """An app may refuse or drop this one request, so only another protocol that works counts against it."""
+    request = (
+        f"OPTIONS / HTTP/1.1\r\nHost: {contact.host_name}\r\nUser-Agent: mesos-ingress\r\nConnection: close\r\n\r\n"
+    )
+    answer = await _exchange(contact.address, request.encode(), enough=_MOST_BYTES)
+    if answer is None or _USUAL_HTTP1_ANSWER.match(answer):
+        return None
+    if await _speaks_tls(contact):
+        return "TLS instead of plain HTTP"
+    if answer.startswith(b"HTTP/"):
+        return None
+    answer = await _exchange(contact.address, _HTTP2_PREFACE, enough=len(_EMPTY_SETTINGS))
+    return "HTTP/2 instead of HTTP/1" if answer and _HTTP2_ANSWER.match(answer) else None
+
+
+async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> bytes | None:
+    """What the task answers before it closes; None if it stays silent. Raises OSError if there is no connection."""
+    async with asyncio.timeout(_CONNECT_SECONDS):
+        reader, writer = await asyncio.open_connection(*address)
+    answer = b""
+    with contextlib.closing(writer):
+        writer.write(message)
+        try:
+            async with asyncio.timeout(_ANSWER_SECONDS):
+                while len(answer) < enough and (part := await reader.read(_MOST_BYTES)):
+                    answer += part
+        except TimeoutError:
+            return answer or None
+        except OSError:
+            return answer
+    return answer
+
+
+async def _speaks_tls(contact: TaskContact) -> bool:
+    try:
+        async with asyncio.timeout(_ANSWER_SECONDS):
+            _, writer = await asyncio.open_connection(
+                *contact.address, ssl=client_context(), server_hostname=contact.host_name
+            )
+    except OSError:
+        return False
+    writer.close()
+    return True

@@ -26,7 +26,8 @@ _FIXES: dict[str, str] = {
     UrlReason.PORT_NOT_ALLOWED: "choose another port, or add it to ingress.service_ports in the inventory",
     UrlReason.NO_HTTPS: "remove the label, or set ingress.acme or ingress.certificates in the inventory",
     UrlReason.TASKS_UNREACHABLE: (
-        "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check"
+        "the app must listen on all addresses, at the port of its definition; for HTTP, without TLS and in the "
+        "protocol of HAPROXY_n_BACKEND_PROTOCOL. If it starts slowly, add a health check"
     ),
 }
 _SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health check"
