@@ -210,6 +210,14 @@ def _protocol(text: str) -> str:
     return {"grpc": "h2", "h2c": "h2", "http2": "h2", "http": "http1"}.get(text.lower(), text.lower())
 
 
+def _login(text: str) -> str:
+    """No password matches a hash that has lost characters."""
+    _, method, _, digest = text.split("$")
+    if len(digest) != {"1": 22, "5": 43, "6": 86}.get(method):
+        raise ValueError
+    return text
+
+
 def _host_names(text: str) -> list[str]:
     return list(dict.fromkeys(name.removesuffix(".") for name in _words(text.lower())))
 
@@ -226,13 +234,13 @@ _LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
     "USE_HSTS": ("hsts", _is_true, _BOOLEAN),
     "BALANCE": ("balance", str, "roundrobin, leastconn, source, first or random"),
     "STICKY": ("sticky", _is_true, _BOOLEAN),
-    "AUTH": ("auth", str, "REALM:USER:HASH, with a hash from `openssl passwd -6`"),
+    "AUTH": ("auth", _login, "REALM:USER:HASH, with a hash from `openssl passwd -6`"),
     "BACKEND_NETWORK_ALLOWED_ACL": ("networks", _networks, "up to 50 addresses and networks"),
     "HTTP_BACKEND_PROXYPASS_PATH": ("strip_prefix", str, _PATH),
     "HTTP_BACKEND_REVPROXY_PATH": ("location_prefix", str, _PATH),
     "DEPLOYMENT_GROUP": ("deployment_group", str, "a name"),
     "TIMEOUT": ("timeout", int, "a number of seconds from 1 to 86400"),
-    "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc"),
+    "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc, all without TLS"),
 }
 """By the end of a label's name: the field of the route, how to read the value, and what it must be."""
 PORT_LABELS = (*_LABELS, "ENABLED")

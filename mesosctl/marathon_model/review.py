@@ -23,7 +23,7 @@ from mesosctl.marathon_model.group import Group, RunSpec, absolute, find_spec, t
 from mesosctl.marathon_model.job import JobSpec, job_app
 from mesosctl.marathon_model.job_admission import job_field
 from mesosctl.marathon_model.mistakes.fields import lost_fields
-from mesosctl.marathon_model.mistakes.labels import ingress_labels, unshared_tasks, vips
+from mesosctl.marathon_model.mistakes.labels import hidden_paths, ingress_labels, unshared_tasks, vips
 from mesosctl.marathon_model.mistakes.notice import Notice
 from mesosctl.marathon_model.mistakes.references import dangling
 from mesosctl.marathon_model.type_errors import explain
@@ -112,6 +112,7 @@ class ChangeReview:
             checks = (
                 ingress_labels(spec, self._services.ingress),
                 unshared_tasks(spec, root) if self._services.ingress else (),
+                hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
                 vips(spec, has_names=self._services.has_names),
                 dangling(spec, root),
             )

@@ -9,7 +9,7 @@ from itertools import islice
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.app import App
 from mesosctl.marathon_model.deployment_groups import differing_labels, group_names
-from mesosctl.marathon_model.group import Group, RunSpec, find_group, parent
+from mesosctl.marathon_model.group import Group, RunSpec, apps, find_group, parent
 from mesosctl.marathon_model.ingress import (
     APP_LABELS,
     PORT_LABELS,
@@ -80,6 +80,35 @@ def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
             field = _field(own if own in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
             message = f"shares no tasks with {other.app}, because they differ in {labels}"
             yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
+
+
+def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
+    """Paths of other apps whose requests an app gets because of its weight. Its own release would not notice."""
+    if not isinstance(spec, App):
+        return
+    for route in filter(ingress.serves, exposure(spec).routes):
+        if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
+            continue
+        for other in filter(ingress.serves, _routes_with_paths(root, route.hosts)):
+            if other.app != spec.id and other.owner != route.owner and (url := _hidden_url(route, other)):
+                message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
+                yield Notice(Code.NOT_SERVED, _field(label), message, f"remove it, or give {other.app} a higher one")
+
+
+def _routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
+    """At least those with one of the host names. Only few apps are worth reading all their labels."""
+    for app in apps(root).values():
+        names = " ".join(value for label, value in app.labels.items() if label.endswith("_VHOST")).lower()
+        if any(host in names for host in hosts):
+            yield from (route for route in exposure(app).routes if route.paths)
+
+
+def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
+    if route.weight <= other.weight:
+        return None
+    folders = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
+    hidden = (path for path in other.paths if f"{path}/".startswith(folders))
+    return next((host + path for path in hidden for host in other.hosts if host in route.hosts), None)
 
 
 def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
@@ -165,6 +194,8 @@ def _meant_value(app: App, problem: LabelProblem) -> str | None:
         return str(int(duration[1]) * {"s": 1, "m": 60, "h": 3600}[duration[2]]) if duration else None
     if end == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
+    if end == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
+        return None  # no slip of the finger: none of the values means TLS
     known = _VALUES.get(end, ("true", "false"))
     near = closest(value, known) or next((word for word in known if sorted(word) == sorted(value.lower())), None)
     return near if near != value and problem.fault is LabelFault.BAD_VALUE else None

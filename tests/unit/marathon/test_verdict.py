@@ -91,6 +91,8 @@ async def judged(api: Api, login: str, change: Change) -> Verdict:
         (labelled(HAPROXY_0_VHOST="https://a.org/"), "not-served", "/labels(HAPROXY_0_VHOST)", "mean a.org?"),
         (labelled(HAPROXY_0_PORT="6379"), "not-served", "/labels(HAPROXY_0_PORT)", "10000-19999"),
         (pod("/p") | {"labels": LABELS}, "not-served", "/labels", "as an app"),
+        (labelled(HAPROXY_0_AUTH=f"r:anna:$6$salt${'a' * 81}"), "not-served", "/labels(HAPROXY_0_AUTH)", ""),
+        (labelled(HAPROXY_0_BACKEND_PROTOCOL="https"), "not-served", "/labels(HAPROXY_0_BACKEND_PROTOCOL)", ""),
         (labelled(HAPROXY_VHOST="a"), "unknown-label", "/labels(HAPROXY_VHOST)", "HAPROXY_0_VHOST"),
         (labelled(HAPROXY_1_PATH="/a"), "unknown-label", "/labels(HAPROXY_1_PATH)", "HAPROXY_0_PATH"),
         (labelled(HAPROXY_80_PATH="/a"), "unknown-label", "/labels(HAPROXY_80_PATH)", "HAPROXY_0_PATH"),
@@ -411,3 +413,21 @@ def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, 
                         assert (outcome.action == "replace") == bool(old and new and not same_config(old, new))
 
     asyncio.run(test())
+
+
+@pytest.mark.parametrize(
+    ("labels", "is_hidden"),
+    [
+        ({"HAPROXY_0_BACKEND_WEIGHT": "5"}, True),
+        ({"HAPROXY_0_BACKEND_WEIGHT": "5", "HAPROXY_0_PATH": "/admin"}, True),
+        ({"HAPROXY_0_BACKEND_WEIGHT": "5", "HAPROXY_0_PATH": "/admin/users/new /ad"}, False),
+        ({"HAPROXY_0_BACKEND_WEIGHT": "5", "HAPROXY_0_VHOST": "example.com"}, False),
+        ({"HAPROXY_0_BACKEND_WEIGHT": "1"}, False),
+    ],
+)
+def test_a_weight_that_takes_the_path_of_another_app_is_a_mistake(labels: dict[str, str], is_hidden: bool) -> None:
+    admin = web(id="/shop/admin", labels=LABELS | {"HAPROXY_0_PATH": "/admin/users"})
+    verdict = previewed(labelled(**labels), admin)
+    told = "is higher than that of /shop/admin, whose requests for web.example.com/admin/users would go to this app"
+    assert not verdict.refusals
+    assert [mistake.message for mistake in verdict.mistakes] == ([told] if is_hidden else [])
