@@ -85,7 +85,8 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
 
     SERVICE is a service or a role, such as mesos-master or marathon. ZooKeeper servers, masters and Marathons restart
     one at a time, the leader last. One agent restarts first, then the others in batches; tasks keep running. Each
-    must be ready before the next one restarts, and the first failure stops the restart.
+    must be ready before the next one restarts, and the first failure stops the restart. An ingress host closes its
+    ports meanwhile, so clients must fall back to another one.
     """
     component = service_named(service)
     session = Session(inventory, options)
