@@ -23,13 +23,13 @@ def counts(marathon: Marathon, instances: Sequence[Instance]) -> dict[str, int]:
 
 def statistics(marathon: Marathon, app: App, instances: Sequence[Instance]) -> Json:
     scaled_at = seconds(app.versionInfo.lastScalingAt) if app.versionInfo else 0.0
-    latest = [instance for instance in instances if config_version(instance.app) == config_version(app)]
+    latest = config_version(app)
     subsets = {
         "startedAfterLastScaling": [
             instance for instance in instances if instance.task and instance.task.staged_at >= scaled_at
         ],
-        "withLatestConfig": latest,
-        "withOutdatedConfig": [instance for instance in instances if instance not in latest],
+        "withLatestConfig": [instance for instance in instances if config_version(instance.app) == latest],
+        "withOutdatedConfig": [instance for instance in instances if config_version(instance.app) != latest],
         "totalSummary": instances,
     }
     return {name: {"stats": _subset_statistics(marathon, subset)} for name, subset in subsets.items() if subset}
