@@ -213,7 +213,7 @@ def _state(name: str, text: str, uptime: float) -> ServiceState:
     return ServiceState(
         name=name,
         state=state,
-        enabled=fields.get("UnitFileState", "").startswith("enabled"),
+        enabled=fields.get("UnitFileState") == "enabled",
         seconds=max(0.0, uptime - entered) if state == "active" and entered else None,
         pid=int(fields.get("MainPID") or 0),
         restarts=int(fields.get("NRestarts") or 0),

@@ -111,9 +111,10 @@ def _keystore(cluster: Cluster, host: Host) -> Resource:
     digest = hashlib.sha256(base64.b64decode(certified.keystore)).hexdigest()
     return Command(
         name=f"keystore {path}",
-        check=f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null",
+        check=f"echo '{digest}  {path}' | sha256sum -c --status - 2>/dev/null && "
+        f'[ "$(stat -L -c %a {word})" = 600 ] && [ -O {word} ]',
         apply=f"{{ [ -e {word} ] || record {note}; }} && "
-        f"printf %s {certified.keystore} | base64 -d >{word}.new && mv {word}.new {word}",
+        f"printf %s {certified.keystore} | base64 -d >{word}.new && chmod 600 {word}.new && mv {word}.new {word}",
         revert=f"rm -f {word} && forget - {note} && ascend - {word}",
         notify=(NAME,),
     )

@@ -95,6 +95,10 @@ class TestRead:
         assert found.services[0].seconds is None
         assert found.standings[Role.ZOOKEEPER] == ZooKeeperMember(mode="")
 
+    def test_one_that_is_enabled_only_until_the_next_boot_is_not_enabled(self) -> None:
+        unit = "unit zookeeper LoadState=loaded ActiveState=active UnitFileState=enabled-runtime"
+        assert not read(answer("uptime 5", unit), HOSTS[0]).services[0].enabled
+
     def test_a_server_outside_of_a_quorum_names_no_mode(self) -> None:
         text = "srvr This ZooKeeper instance is not currently serving requests"
         assert read(answer("uptime 5", text), HOSTS[0]).standings[Role.ZOOKEEPER] == ZooKeeperMember(mode="")

@@ -99,7 +99,10 @@ def test_marathon_serves_with_its_keystore(cluster: Cluster, tmp_path: Path) -> 
     [item] = [item for item in items if isinstance(item, Command)]
     words = item.apply.replace(cluster.marathon.keystore, str(path))
     subprocess.run(["sh", "-c", f"record() {{ :; }}; {words}"], check=True)
-    subprocess.run(["sh", "-c", item.check.replace(cluster.marathon.keystore, str(path))], check=True)
+    check = ["sh", "-c", item.check.replace(cluster.marathon.keystore, str(path))]
+    subprocess.run(check, check=True)
+    path.chmod(0o644)
+    assert subprocess.run(check, check=False).returncode == 1, "a key that others can read is written again"
     password = cluster.marathon.flags["ssl_keystore_password"]
     server = marathon_tls.server_context(str(path), password)
     client = ssl.create_default_context(cadata=endpoints.authorities(cluster))
