@@ -141,7 +141,7 @@ parents() {
 # keep PATH NAME: before the first change of a path, records that it is new, or keeps what it holds as original/NAME.
 keep() {
 	if recorded "created $1" || recorded "original $1"; then return; fi
-	if [ -e "$1" ]; then
+	if [ -e "$1" ] && [ ! -c "$1" ]; then
 		cp -p "$1" "$S/original/$2.new" && mv "$S/original/$2.new" "$S/original/$2" && record "original $1"
 	else
 		record "created $1"
@@ -174,6 +174,14 @@ label() {
 # temporary PATH: sets t, the name that new content is written to.
 temporary() { t=${1%/*}/.${1##*/}.mesosctl-new; }
 
+# destination PATH: sets _at, the file that gets the content, and t. A link is followed, unless it leads to a device:
+# that is how a unit is masked or a file is silenced, and the host needs its /dev/null.
+destination() {
+	_at=$1
+	if [ -L "$1" ] && [ ! -c "$1" ]; then _at=$(readlink -m "$1"); fi
+	temporary "$_at"
+}
+
 # files PATHS: begins a batch of files and directories, and reads their state.
 files() {
 	tmps= placed=
@@ -193,7 +201,10 @@ same() { case "$nl$stats$nl" in *"$nl$1 $2 $3$nl"*) return 0 ;; *) return 1 ;; e
 put_file() {
 	temporary "$5"
 	_at=$5
-	case "$nl$sums$nl" in
+	# /dev/null would pass for an empty file with the wrong mode
+	_sums=$sums
+	[ ! -c "$5" ] || _sums=
+	case "$nl$_sums$nl" in
 	*"$nl$2  $5$nl"*)
 		[ ! -e "$t" ] || [ "$w" = 0 ] || rm -f "$t"
 		if same "$3" "$4" "$5"; then say "$1" ok; return 1; fi
@@ -212,10 +223,7 @@ put_file() {
 	old "$1" "$5"
 	notify "$1" "$7"
 	if [ "$w" = 0 ]; then say "$1" pending $_why; return 1; fi
-	if [ -L "$5" ]; then
-		_at=$(readlink -m "$5")
-		temporary "$_at"
-	fi
+	destination "$5"
 	parents "$_at" && keep "$5" "$6" || unwritten "$1" "$_at"
 	[ ! -e "$t" ] || rm -f "$t"
 	umask "$8"
@@ -306,9 +314,7 @@ block() {
 	[ "$d$hush" != 1 ] || printf '%s\n' "$_has" | base64 -w 0 | { printf '%s %s old ' "$n" "$1"; cat; echo; }
 	notify "$1" "$9"
 	if [ "$w" = 0 ]; then say "$1" pending "$_why"; return; fi
-	_at=$2
-	[ ! -L "$2" ] || _at=$(readlink -m "$2")
-	temporary "$_at"
+	destination "$2"
 	tmps=$t
 	if [ -f "$_at" ]; then
 		_was=$(printf '%s\n' "$manifest" | sed -n "s|^mode $2 ||p")
@@ -419,11 +425,28 @@ account() {
 	say "$1" changed "$_why"
 }
 
+# fingerprint FOLDER: a checksum of the names, sizes, modes, owners and times of what an archive brought. Reading the
+# content would take too long for every run.
+fingerprint() {
+	find "$1" -name __pycache__ -prune -o -type f ! -name '.mesosctl-*' -printf '%P %s %m %U %Ts\n' 2>/dev/null | sort | cksum
+}
+
+# note_edits INDEX FOLDER: says if the unpacked files were changed. They stay, because the change may be an urgent patch.
+note_edits() {
+	[ -f "$2/.mesosctl-files" ] && read -r _unpacked <"$2/.mesosctl-files" || return 0
+	[ "$(fingerprint "$2")" != "$_unpacked" ] || return 0
+	say "$1" note "files in $2 were changed or deleted; to restore them, delete $2/.mesosctl-archive and run bootstrap"
+}
+
 # archive INDEX SUM PATH OWNER NOTIFY: unpacks the uploaded tarball.
 archive() {
 	_has=
 	[ ! -f "$3/.mesosctl-archive" ] || read -r _has <"$3/.mesosctl-archive"
-	if [ "$_has" = "$2" ]; then say "$1" ok; return; fi
+	if [ "$_has" = "$2" ]; then
+		[ -n "${only_restarts-}" ] || note_edits "$1" "$3"
+		say "$1" ok
+		return
+	fi
 	notify "$1" "$5"
 	if [ "$w" = 0 ]; then say "$1" pending unpack; return; fi
 	say "$1" begin
@@ -435,6 +458,7 @@ archive() {
 	case $(tar -tf "$S/upload/$2" 2>/dev/null | head -n 1) in ./*) _levels=2 ;; *) _levels=1 ;; esac
 	_out=$({ parents "$3" && (umask 022 && mkdir "$_new" && tar -xf "$S/upload/$2" -C "$_new" --strip-components=$_levels --no-same-owner) &&
 		chown -R "$4" "$_new" && chmod 0755 "$_new"; } 2>&1) || fail "$1" "cannot unpack" "$_out"
+	fingerprint "$_new" >"$_new/.mesosctl-files"
 	printf '%s\n' "$2" >"$_new/.mesosctl-archive"
 	sync "$_new/.mesosctl-archive"
 	if [ -e "$3" ]; then

@@ -1,14 +1,14 @@
 # Services of systemd and of /etc/init.d. A part of the prelude: see prelude.sh.
 
-# unit NAME MANAGER: sets loaded, active and enabled ("" or 1) of a service. One that systemd starts again and again is
-# active: it is meant to run.
+# unit NAME MANAGER: sets loaded, masked, active and enabled ("" or 1) of a service. One that systemd starts again and
+# again is active: it is meant to run. One that is enabled only until the next boot is not enabled.
 unit() {
-	loaded= active= enabled= stale=
+	loaded= masked= active= enabled= stale=
 	if [ "$2" = systemd ]; then
 		_show=$(systemctl show -p LoadState -p ActiveState -p UnitFileState -p NeedDaemonReload "$1.service" 2>/dev/null)
-		case "$nl$_show$nl" in *"${nl}LoadState=loaded$nl"*) loaded=1 ;; esac
+		case "$nl$_show$nl" in *"${nl}LoadState=loaded$nl"*) loaded=1 ;; *"${nl}LoadState=masked$nl"*) masked=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}ActiveState=active$nl"* | *"${nl}ActiveState=reloading$nl"* | *"${nl}ActiveState=activating$nl"*) active=1 ;; esac
-		case "$nl$_show$nl" in *"${nl}UnitFileState=disabled$nl"* | *"${nl}UnitFileState=$nl"* | *"${nl}UnitFileState=masked"*) ;; *) enabled=1 ;; esac
+		case "$nl$_show$nl" in *"${nl}UnitFileState=disabled$nl"* | *"${nl}UnitFileState=$nl"* | *"${nl}UnitFileState=masked"* | *=enabled-runtime*) ;; *) enabled=1 ;; esac
 		case "$nl$_show$nl" in *"${nl}NeedDaemonReload=yes$nl"*) stale=1 ;; esac
 	elif [ -x "/etc/init.d/$1" ]; then
 		loaded=1
@@ -157,14 +157,27 @@ is_settled() {
 		[ ! -L "/etc/systemd/system/$1.service" ] && [ ! -L "/run/systemd/system/$1.service" ] && ! may_restart "$1" 0
 }
 
+# note_drop_ins INDEX NAME: names the drop-ins that override a unit of mesosctl. They stay: they are the administrator's.
+note_drop_ins() {
+	[ "$2" != docker ] || return 0
+	for _file in /etc/systemd/system/"$2".service.d/*.conf; do
+		[ ! -f "$_file" ] || say "$1" note "$_file is not mesosctl's, and overrides the unit"
+	done
+}
+
 # service INDEX NAME MANAGER READY SECONDS OPTIONAL RESTART START MEMBER LOG NEEDS PORT: the head of a dry run sets
 # only_restarts if nothing else is of interest.
 service() {
 	if [ -n "${only_restarts-}" ] && [ -z "$9" ] && ! may_restart "$2" "${12}"; then say "$1" ok; return; fi
-	if is_settled "$2"; then loaded=1 active=1 enabled=1 stale=; else unit "$2" "$3"; fi
+	if is_settled "$2"; then loaded=1 masked= active=1 enabled=1 stale=; else unit "$2" "$3"; fi
+	note_drop_ins "$1" "$2"
+	_unmask=
+	[ -z "$masked" ] || _unmask=unmask
 	_others=
 	[ -n "$active" ] || [ "${12}" = 0 ] || _others=$(strangers "$2" "${12}" | awk '{ printf " %s", $1 }')
 	if [ -z "$loaded" ] && [ "$w" = 1 ] && [ "$3" = systemd ] && [ "$6" = 0 ]; then
+		[ -z "$_unmask" ] || _out=$(exec 2>&1; systemctl unmask "$2.service" && systemctl unmask --runtime "$2.service") ||
+			fail "$1" "cannot unmask" "$_out"
 		systemctl daemon-reload
 		unit "$2" "$3"
 	fi
@@ -176,9 +189,10 @@ service() {
 	if [ -z "$loaded" ]; then
 		if [ "$6" = 1 ]; then say "$1" skipped "not installed"; return; fi
 		if [ "$w" = 0 ]; then
+			if [ -n "$_unmask" ] && [ -n "$active" ]; then say "$1" pending unmask; return; fi
 			if [ -n "$_others" ]; then _do=restart; elif [ "$8" = 1 ]; then _do=start; else _do=enable; fi
 			say "$1" does $_do
-			say "$1" pending "$_do${_others:+ and enable in place of process$_others}"
+			say "$1" pending "${_unmask:+unmask and }$_do${_others:+ and enable in place of process$_others}"
 			return
 		fi
 		cause=not-installed
@@ -198,6 +212,7 @@ service() {
 	_enable=
 	[ -n "$enabled" ] || [ "$6" = 1 ] || _enable=enable
 	_what="$_do${_do:+${_enable:+ and }}$_enable${_others:+ in place of process$_others}"
+	[ -z "$_unmask" ] || _what="unmask${_what:+ and }$_what"
 	[ -z "$_what" ] || say "$1" does "$_do $_enable"
 	if [ "$w" = 0 ]; then
 		if [ -n "$_what" ]; then say "$1" pending "$_what"; else say "$1" ok; fi

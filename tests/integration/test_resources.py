@@ -268,6 +268,20 @@ def test_a_symbolic_link_is_written_through(box: Box) -> None:
     assert box.sh("readlink /srv/t/alias; cat /srv/t/real/file") == "real/file\nnew\n"
 
 
+def test_a_link_to_a_device_is_replaced_and_the_device_is_left_alone(box: Box) -> None:
+    box.sh("cd /srv/t; mknod -m 666 null c 1 3; for name in file empty block; do ln -s null $name; done")
+    wanted = [
+        File(path="/srv/t/file", content="new\n"),
+        File(path="/srv/t/empty", content=""),
+        Block(path="/srv/t/block", name="test", content="new\n"),
+    ]
+    assert box.statuses(wanted, APPLY) == ["changed"] * 3
+    assert box.statuses(wanted, APPLY) == ["ok"] * 3
+    assert box.sh("cd /srv/t; stat -c '%F %a' null; find . -type l") == "character special file 666\n"
+    assert box.statuses(wanted, REVERT) == ["changed"] * 3
+    assert box.sh("ls -A /srv/t") == "null\n"
+
+
 def test_the_first_failure_ends_the_host_and_names_itself(box: Box) -> None:
     box.sh("mkdir -p /srv/t/folder")
     wanted = [
@@ -315,6 +329,15 @@ def test_archive(box: Box, tmp_path: Path) -> None:
     first, second = tarball("1"), tarball("2", prefix="./")
     assert box.statuses([first], APPLY) == ["changed"]
     assert box.statuses([first], APPLY) == ["ok"]
+    box.sh("cd /srv/t/opt/zk; mkdir bin/__pycache__; touch bin/__pycache__/run.pyc")
+    assert box.run([first], PLAN).notes == []
+    for edit in ("printf 9 >bin/run", "chmod o+w bin/run", "chown root bin/run", "rm bin/run"):
+        box.sh(f"cd /srv/t/opt/zk; {edit}")
+        assert "delete /srv/t/opt/zk/.mesosctl-archive" in box.run([first], PLAN).notes[0], edit
+        box.sh("rm /srv/t/opt/zk/.mesosctl-archive")
+        first = tarball("1")
+        assert box.statuses([first], APPLY) == ["changed"]
+        assert box.run([first], PLAN).notes == []
     assert box.statuses([second], APPLY) == ["changed"]
     assert box.sh("cat /srv/t/opt/zk/bin/run; stat -c %U /srv/t/opt/zk/bin/run; ls /srv/t/opt") == "2daemon\nzk\n"
     box.sh(f"echo broken >/var/lib/mesosctl/upload/{first.sha256}")
@@ -436,6 +459,38 @@ def test_service_restarts_only_when_what_it_reads_changed(box: Box) -> None:
         assert box.sh("systemctl is-active testd || true") == "inactive\n"
     finally:
         box.sh("systemctl stop testd 2>/dev/null; rm -f /etc/systemd/system/testd.service; systemctl daemon-reload")
+
+
+def test_a_service_that_would_not_start_at_boot_is_repaired(box: Box) -> None:
+    unit = File(path="/lib/systemd/system/testd.service", content=UNIT)
+    service = Service(name="testd")
+    repairs = {
+        "systemctl mask testd": "unmask",
+        "systemctl mask --now testd": "unmask and start",
+        "systemctl mask --runtime --now testd": "unmask and start",
+        "systemctl disable testd; systemctl enable --runtime testd": "enable",
+    }
+    try:
+        box.run([unit, service], APPLY)
+        for drift, repair in repairs.items():
+            box.sh(drift)
+            assert [box.run([service], mode).results[0].message for mode in (PLAN, APPLY)] == [repair, repair]
+            assert box.sh("systemctl is-active testd; systemctl is-enabled testd") == "active\nenabled\n"
+    finally:
+        links = "/etc/systemd/system/testd.service /run/systemd/system/testd.service"
+        box.sh(f"rm -f {links}; systemctl disable --now testd; systemctl disable --runtime testd; rm -f {unit.path}")
+        box.sh("systemctl daemon-reload")
+
+
+def test_a_drop_in_is_named_and_kept(box: Box) -> None:
+    folder = "/etc/systemd/system/testd.service.d"
+    try:
+        box.sh(f"mkdir {folder}; touch {folder}/own.conf")
+        notes = box.run([Service(name="testd", only_if_installed=True)], APPLY).notes
+        assert notes == [f"{folder}/own.conf is not mesosctl's, and overrides the unit"]
+        assert box.sh(f"ls {folder}") == "own.conf\n"
+    finally:
+        box.sh(f"rm -rf {folder}")
 
 
 def test_a_service_that_is_started_by_others_is_only_enabled(box: Box) -> None:
