@@ -26,6 +26,7 @@ R = TypeVar("R")
 PIECE_SECONDS = TURN_SECONDS
 _FEW = 10
 """Entries that are written together."""
+_MANY = 25
 _GAP = b"\0"
 """Stands for a list that is not written yet. JSON itself never contains this byte."""
 _turns: WeakKeyDictionary[asyncio.AbstractEventLoop, asyncio.Lock] = WeakKeyDictionary()
@@ -95,7 +96,7 @@ class Later(Generic[T]):
         """Return the list with `change` applied to each entry."""
         return Later(lambda item: change(self._view(item)), self._items)
 
-    def parts(self, write: Callable[[list[object]], bytes]) -> Iterator[bytes]:
+    def parts(self, write: Callable[[list[object]], R]) -> Iterator[R]:
         """Apply `write` to the entries, a few at a time."""
         return (write(at_once(self._view, few)) for few in batches(self._items, _FEW))
 
@@ -104,28 +105,43 @@ class Later(Generic[T]):
         return [b"".join(piece) async for piece in _pieces(self.parts(write))] if self._items else []
 
 
+def later_if_many(view: Callable[[T], object], items: Sequence[T]) -> object:
+    """For a list that is usually short, so that most answers need not wait for a turn."""
+    return Later(view, items) if len(items) > _MANY else at_once(view, items)
+
+
 async def json_parts(value: object) -> Parts:
-    """Return the JSON of `value`, which may contain a `Later` instead of any list."""
+    """Return the JSON of `value`. Any list in it may be a `Later`, also in the entries of another."""
+    with without_collection():
+        text, lists = _with_gaps(value)
+    if not lists:
+        return [text]
+    return [b"".join(piece) async for piece in _pieces(_filled(text, lists))]
+
+
+def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
+    """The JSON of `value` with a gap for each `Later`, and the lists that belong there."""
     lists: list[Later[Any]] = []
 
-    def leave_out(found: object) -> msgspec.Raw:
-        if not isinstance(found, Later):
-            raise NotImplementedError(f"{type(found)} cannot be encoded as JSON")
-        lists.append(found)
+    def leave_out(unknown: object) -> msgspec.Raw:
+        if not isinstance(unknown, Later):
+            raise NotImplementedError(f"{type(unknown)} cannot be encoded as JSON")
+        lists.append(unknown)
         return msgspec.Raw(_GAP)
 
-    with without_collection():
-        first, *others = msgspec.json.encode(value, enc_hook=leave_out).split(_GAP)
+    return msgspec.json.encode(value, enc_hook=leave_out), lists
 
-    def rest() -> Iterator[bytes]:
-        for later, after in zip(lists, others, strict=True):
-            comma = b"["
-            for entries in later.parts(lambda found: msgspec.json.encode(found)[1:-1]):
-                yield comma + entries
-                comma = b","
-            yield (b"]" if len(later) else b"[]") + after
 
-    return [first, *[b"".join(piece) async for piece in _pieces(rest())]] if lists else [first]
+def _filled(text: bytes, lists: Sequence[Later[Any]]) -> Iterator[bytes]:
+    """Yield the text, with the lists in its gaps, a few entries at a time."""
+    first, *others = text.split(_GAP)
+    yield first
+    for later, after in zip(lists, others, strict=True):
+        separator = b"["
+        for entries, inner_lists in later.parts(_with_gaps):
+            yield from _filled(separator + entries[1:-1], inner_lists)
+            separator = b","
+        yield (b"]" if len(later) else b"[]") + after
 
 
 class Shared:

@@ -422,3 +422,25 @@ async def test_dependencies_are_relative_to_the_group(api: Api) -> None:
     await api.settle()
     assert (await api("GET", "/v2/deployments")).json == []
     assert len((await api("GET", "/v2/tasks")).json["tasks"]) == 3
+
+
+@api_test
+async def test_every_route_lists_all_instances_of_a_large_app_or_pod(api: Api) -> None:
+    container = {"name": "c", "resources": {"cpus": 0.1, "mem": 32}, "exec": {"command": {"shell": "sleep 1"}}}
+    await api("POST", "/v2/apps", {**RUNS, "instances": 30})
+    await api("POST", "/v2/pods", {"id": "/g/pod", "containers": [container], "scaling": {"instances": 30}})
+    await api.settle()
+
+    group = (await api("GET", "/v2/groups/g?embed=group.apps.tasks&embed=group.pods")).json
+    apps = [
+        (await api("GET", "/v2/apps/g/runs")).json["app"],
+        *(await api("GET", "/v2/apps?embed=apps.tasks")).json["apps"],
+        *group["apps"],
+    ]
+    pods = [
+        (await api("GET", "/v2/pods/g/pod::status")).json,
+        *(await api("GET", "/v2/pods/::status")).json,
+        *group["pods"],
+    ]
+    assert [len(app["tasks"]) for app in apps] == [30] * 3
+    assert [len(pod["instances"]) for pod in pods] == [30] * 3

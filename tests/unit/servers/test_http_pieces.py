@@ -31,6 +31,17 @@ def test_pieces_make_the_same_bytes(count: int, seconds: float, monkeypatch: pyt
     assert b"".join(made) == msgspec.json.encode(squares(at_once, numbers))
 
 
+def test_a_list_in_an_entry_of_another_is_written_in_pieces_too(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(pieces, "PIECE_SECONDS", 0)
+
+    def nested(listed: Any) -> object:
+        return listed(lambda count: {"items": listed(str, range(count)), "after": count}, [0, 1000, *range(12)])
+
+    made = asyncio.run(json_parts(nested(Later)))
+    assert b"".join(made) == msgspec.json.encode(nested(at_once))
+    assert max(map(len, made)) < 100
+
+
 def test_others_have_their_turn_between_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """However many long answers are made."""
     monkeypatch.setattr(pieces, "PIECE_SECONDS", 0)

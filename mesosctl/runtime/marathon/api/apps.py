@@ -24,6 +24,7 @@ from mesosctl.runtime.marathon.api.context import (
     Context,
     announce,
     answer,
+    answer_in_pieces,
     beside,
     definition,
     deployed,
@@ -96,7 +97,7 @@ class Apps:
 
             return await long_answer(self._context, request, view)
         embed |= {COUNTS, DEPLOYMENTS, TASKS, LAST_FAILURE}
-        return answer(request, {"app": app_view(self._context, self._app(id), embed)})
+        return await answer_in_pieces(request, {"app": app_view(self._context, self._app(id), embed)})
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         self._app(id)
@@ -115,7 +116,7 @@ class Apps:
         assert app is not None
         view = app_view(self._context, app, {COUNTS, TASKS})
         view["deployments"] = [{"id": deployment.id}]
-        return announce(answer(request, view, 201), deployment, f"{PATH}{id}")
+        return announce(await answer_in_pieces(request, view, 201), deployment, f"{PATH}{id}")
 
     async def replace(self, request: web.Request, id: str) -> web.Response:
         return await self._change_one(request, id, Presence.ANY, is_partial=flag(request, "partialUpdate", True))

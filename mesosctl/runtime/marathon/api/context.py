@@ -24,6 +24,7 @@ from mesosctl.marathon_model.validation_limits import request_excess
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.answers import body_response, long_response, without_collection
 from mesosctl.runtime.http.logins import login_of
+from mesosctl.runtime.http.long_bodies import Parts
 from mesosctl.runtime.http.pieces import Shared, json_parts
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon import options
@@ -152,13 +153,23 @@ def answer(request: web.Request, value: object, status: int = 200, **headers: st
     return response
 
 
+async def answer_in_pieces(request: web.Request, value: object, status: int = 200) -> web.Response:
+    """The same for a value that may contain `Later`."""
+    return await _parts_response(request, await json_parts(value), status)
+
+
 async def long_answer(context: Context, request: web.Request, view: Callable[[], object]) -> web.Response:
     """The same for what `view` gives, which contains `Later`. Other requests are answered while it is written.
 
     Equal requests share an answer. So `view` must find out all by itself: a list from before would be out of date.
     """
-    parts = await context.shared.parts(request.path_qs, view, json_parts)
-    return await long_response(request, [for_client(request, part) for part in parts], "application/json")
+    return await _parts_response(request, await context.shared.parts(request.path_qs, view, json_parts), 200)
+
+
+async def _parts_response(request: web.Request, parts: Parts, status: int) -> web.Response:
+    response = await long_response(request, [for_client(request, part) for part in parts], "application/json")
+    response.set_status(status)
+    return response
 
 
 def deployed(

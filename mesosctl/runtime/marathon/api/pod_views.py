@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import time
 from collections.abc import Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
 
 from mesosctl.marathon_model import Pod, config_version, pod_json, seconds, version_text
 from mesosctl.marathon_model.pod import PodContainer
+from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_matching import demands
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
@@ -28,18 +30,17 @@ PATH = "/v2/pods"
 
 
 def pod_status(marathon: Marathon, pod: Pod, failure: Json | None) -> Json:
-    """The status of a pod. `failure` is the last failure of one of its tasks."""
+    """The status of a pod. `failure` is the last failure of one of its tasks. Many instances are a `Later`."""
     instances = marathon.instances(pod.id)
-    views = [instance_status(marathon, instance) for instance in instances]
     current = [
-        view["status"] == "STABLE" and config_version(instance.app) == config_version(pod)
-        for instance, view in zip(instances, views, strict=True)
+        _state(marathon, instance) == "STABLE" and config_version(instance.app) == config_version(pod)
+        for instance in instances
     ]
     view: Json = {
         "id": pod.id,
         "spec": pod_json(pod),
         "status": "STABLE" if sum(current) >= pod.instances and len(current) == pod.instances else "DEGRADED",
-        "instances": views,
+        "instances": later_if_many(partial(instance_status, marathon), instances),
         "terminationHistory": [_termination(failure)] if failure else [],
         "diagnosis": marathon.diagnosis(pod),
     }

@@ -20,7 +20,16 @@ from mesosctl.marathon_model.edits import Edit, Presence, id_of
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
-from mesosctl.runtime.marathon.api.context import Context, announce, answer, body, definition, flag, long_answer
+from mesosctl.runtime.marathon.api.context import (
+    Context,
+    announce,
+    answer,
+    answer_in_pieces,
+    body,
+    definition,
+    flag,
+    long_answer,
+)
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.pod_views import PATH, killed_instance, pod_status
@@ -60,7 +69,7 @@ class Pods:
         return await long_answer(self._context, request, lambda: Later(self._status, self._all()))
 
     async def status(self, request: web.Request, id: str) -> web.Response:
-        return answer(request, self._status(self._pod(id)))
+        return await answer_in_pieces(request, self._status(self._pod(id)))
 
     async def versions(self, request: web.Request, id: str) -> web.Response:
         self._pod(id)

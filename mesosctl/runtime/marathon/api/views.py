@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Collection
+from functools import partial
 from typing import Any
 
 from mesosctl.marathon_model import App, Pod, app_json, version_text
+from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.statistics import counts, statistics
 from mesosctl.runtime.marathon.core.marathon import Marathon
@@ -60,13 +62,14 @@ def tasks_of(marathon: Marathon, app_id: str | None = None) -> list[Instance]:
 
 
 def app_view(context: Context, app: App, embed: Collection[str]) -> Json:
+    """The tasks of a large app are a `Later`."""
     marathon = context.marathon
     view = app_json(app)
     instances = tasks_of(marathon, app.id)
     if COUNTS in embed:
         view |= counts(marathon, instances)
     if TASKS in embed:
-        view["tasks"] = [task_view(marathon, instance) for instance in instances]
+        view["tasks"] = later_if_many(partial(task_view, marathon), instances)
     if DEPLOYMENTS in embed:
         view["deployments"] = [{"id": id} for id in marathon.deploying(app.id)]
     if STATISTICS in embed:
