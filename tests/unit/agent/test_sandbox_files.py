@@ -27,7 +27,7 @@ OUTSIDE_SANDBOXES = {
 }
 """Modules that never open a file of a task."""
 CALLS_OUTSIDE_SANDBOXES = {
-    "agent/environment": {"new.write_bytes", "Path(file).read_bytes"},
+    "agent/environment": {"new.write_bytes", "Path(ca_file).read_bytes"},
     "agent/nested/containers": {"open(os.devnull"},
     "agent/stranded_data": {"mark.touch"},
     "agent/volume_owner": {"os.open(name, os.O_PATH | os.O_NOFOLLOW"},  # it can neither block nor read
