@@ -29,7 +29,7 @@ from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.ingress.component import PORT_IN_USE
-from mesosctl.tasks.mesos.agent import NOT_MOUNTED
+from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
@@ -173,7 +173,7 @@ def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) 
         for problem in of_disks or ([] if host.host in explained else host.problems):
             if host.host in port_taken and any(words in problem.message.lower() for words in PORT_TAKEN):
                 continue
-            if problem.cause in (acme.CAUSE, set_aside.CAUSE):
+            if problem.cause in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED):
                 continue  # `work_causes` names it last, because it explains nothing else on the host
             what, fix = PROBLEMS.get(problem.cause, "service keeps exiting"), problem.fix
             if "Incompatible agent info" in problem.message:

@@ -57,7 +57,7 @@ class ClusterStatus:
         of apps does not count."""
         return (
             not self.disasters
-            and all(works(host) and not _lacks_a_volume(host) for host in self.hosts)
+            and all(works(host) and not _cannot_run_some_apps(host) for host in self.hosts)
             and all(health is None or health.healthy for health in self.healths.values())
         )
 
@@ -98,10 +98,10 @@ def works(host: HostStatus) -> bool:
     )
 
 
-def _lacks_a_volume(host: HostStatus) -> bool:
-    """Such an agent still `works`, so that it can be patched, but the app of that volume cannot start."""
+def _cannot_run_some_apps(host: HostStatus) -> bool:
+    """Such an agent still `works`, so that it can be patched, but it lacks a volume or its Docker engine."""
     agent = host.standings.get(Role.AGENT)
-    return isinstance(agent, AgentState) and bool(agent.set_aside)
+    return isinstance(agent, AgentState) and (bool(agent.set_aside) or agent.docker_stopped)
 
 
 def _document(host: HostStatus) -> dict[str, Any]:

@@ -21,6 +21,14 @@ from mesosctl.templates.filters import sh
 
 TITLE = "Agents"
 NOT_MOUNTED = "disk-not-mounted"
+DOCKER_STOPPED = "docker-stopped"
+
+# A running unit has the second link, so systemd is rarely asked. An active socket starts the engine on demand.
+_ASK_DOCKER = """\
+[ ! -f /etc/systemd/system/multi-user.target.wants/docker.service ] || [ ! -d /run/systemd/system ] ||
+	[ -L /run/systemd/units/invocation:docker.service ] ||
+	systemctl is-active --quiet docker.service docker.socket || tell docker_stopped yes
+"""
 
 
 @frozen()
@@ -32,6 +40,8 @@ class AgentState:
     set_aside: tuple[SetAside, ...] = ()
     unmounted: tuple[str, ...] = ()
     """Its MOUNT disks at which no file system is mounted."""
+    docker_stopped: bool = False
+    """It accepts containers, and the engine that mesosctl has enabled is not running."""
 
     @property
     def columns(self) -> tuple[str, ...]:
@@ -63,6 +73,8 @@ def _ask(cluster: Cluster, host: Host) -> str:
     question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
     if cluster.distribution == "bundled":
         question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
+    if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
+        question += _ASK_DOCKER
     for disk in cluster.agent(host).disks:
         if disk.type is DiskType.MOUNT:
             question += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
@@ -74,6 +86,7 @@ def _read(answer: PrintedValues) -> AgentState:
         registered=answer.first("registered") == "yes",
         set_aside=set_aside.read(answer.first("agent_set_aside")),
         unmounted=tuple(answer.all("agent_unmounted")),
+        docker_stopped=answer.first("docker_stopped") == "yes",
     )
 
 
@@ -81,6 +94,9 @@ def _problems(state: AgentState) -> Iterator[HostFailure]:
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
         yield HostFailure(cause=NOT_MOUNTED, message=message, fix="mount it, and add it to /etc/fstab")
+    if state.docker_stopped:
+        message = "Docker is not running, so no app with an image starts here"
+        yield HostFailure(cause=DOCKER_STOPPED, message=message, fix="`mesosctl bootstrap` starts it")
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
     yield from set_aside.problems(state.set_aside, lambda item: fix)
 

@@ -164,6 +164,14 @@ def test_a_service_that_runs_but_cannot_work_is_not_green(host, works, fault, ca
     assert [each.id for each in diagnose(CLUSTER, {}, (), status)] == [cause]
 
 
+def test_an_agent_without_its_docker_engine_is_not_green():
+    host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", "docker_stopped yes"), AGENT)
+    status = ClusterStatus(hosts=(host,))
+    assert not status.green
+    assert [problem.cause for problem in host.problems] == ["docker-stopped"]
+    assert diagnose(CLUSTER, {}, (), status) == [], "`of_docker` names it, and only once"
+
+
 @pytest.mark.parametrize(
     ("srvr", "in_use"),
     [
