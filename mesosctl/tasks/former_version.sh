@@ -129,7 +129,7 @@ former_bring_back() {
 			continue
 		fi
 		_at=$_path
-		case $_state in file:*) _at=$(readlink -m "$_path") ;; esac
+		case $_state in file:*) destination "$_path" ;; esac
 		temporary "$_at"
 		parents "$_at" && former_copy "$_state" "$F/files/$name" "$t" || return
 		case $_state in

@@ -42,7 +42,7 @@ reload_mirrors() {
 }
 
 set_mirrors() {
-	_file=$(readlink -m "$config")
+	find_config || return
 	_present=$(cat "$_file" 2>/dev/null; echo .)
 	if [ "$(printf %s "${_present%.}" | sha256sum)" != "$before  -" ]; then
 		echo "$config has changed since this run began; run it again"

@@ -6,6 +6,14 @@
 # must outlive the restart, `sum` is the checksum of daemon.json meanwhile, `before` what it held (absent: no such file).
 R=$S/docker-restart
 
+# find_config: sets _file, the file behind daemon.json. A device must not be replaced: the host needs its /dev/null.
+find_config() {
+	_file=$(readlink -m "$config")
+	[ -c "$_file" ] || return 0
+	echo "$config is a link to $_file, which cannot hold settings; remove the link"
+	return 1
+}
+
 # daemon_pid: the process of the daemon; fails if there is none.
 daemon_pid() {
 	_pid=
@@ -96,7 +104,7 @@ keep_containers() {
 	mkdir -p "$R" && put_back || return
 	states "$("$docker" ps --quiet --no-trunc)" | fine >"$R/running"
 	if ! live_restore true; then
-		_file=$(readlink -m "$config")
+		find_config || { rm -rf "$R"; return 1; }
 		[ ! -e "$_file" ] || cp -p "$_file" "$R/before" || return
 		if ! reload true; then
 			put_back

@@ -157,6 +157,21 @@ def test_changes_by_the_operator_during_a_restart_are_kept(host: Host) -> None:
     assert host.config.read_text() == '{"live-restore": true, "debug": true}'
 
 
+def test_a_link_to_a_device_in_place_of_daemon_json_is_refused(host: Host) -> None:
+    """A terminal stands for /dev/null, which a failing test must not replace."""
+    controller, terminal = os.openpty()
+    try:
+        host.config.parent.mkdir()
+        host.config.symlink_to(os.ttyname(terminal))
+        done = host.run("cp() { return 1; }; keep_containers")
+    finally:
+        os.close(terminal)
+        os.close(controller)
+    assert done.returncode == 1
+    assert "remove the link" in done.stdout
+    assert os.listdir(host.folder / "state") == ["dirty"]
+
+
 def test_a_daemon_that_does_not_answer_is_noticed(host: Host) -> None:
     assert host.run("answers").returncode == 0
     (host.folder / "hung").touch()
