@@ -68,21 +68,22 @@ def port_80_taken(cluster: Cluster, host: str) -> Iterator[None]:
         cluster.sh(host, "systemctl stop other")
 
 
+def status_at_port_80(cluster: Cluster, host: str) -> object:
+    with closing(http.client.HTTPConnection(cluster.lab.host(host).address, timeout=60)) as connection:
+        try:
+            connection.request("GET", "/", headers={"Host": NAME})
+            return connection.getresponse().status
+        except (OSError, http.client.HTTPException) as error:
+            return repr(error)
+
+
 @contextmanager
 def no_request_fails(cluster: Cluster, *hosts: str) -> Iterator[None]:
     """A client at each of these hosts, which does not fall back to another."""
     done = threading.Event()
 
-    def request(host: str) -> object:
-        with closing(http.client.HTTPConnection(cluster.lab.host(host).address, timeout=60)) as connection:
-            try:
-                connection.request("GET", "/", headers={"Host": NAME})
-                return connection.getresponse().status
-            except (OSError, http.client.HTTPException) as error:
-                return repr(error)
-
     def load(host: str) -> Counter[object]:
-        return Counter(request(host) for _ in iter(lambda: done.wait(0.05), True))
+        return Counter(status_at_port_80(cluster, host) for _ in iter(lambda: done.wait(0.05), True))
 
     with ThreadPoolExecutor() as pool:
         clients = [pool.submit(load, host) for host in hosts]
@@ -144,6 +145,7 @@ def test_doctor_and_the_log_say_why_an_ingress_is_down(cluster: Cluster) -> None
         eventually(lambda: "port 80 is in use by" in cluster.mesosctl(*log).stdout)
         assert causes() == [("ports", ["h2"])]
     eventually(lambda: https(cluster, "h2", 443, NAME)[0] == 200)
+    eventually(lambda: status_at_port_80(cluster, "h2") == 200)
 
 
 def test_a_host_that_loses_the_role_closes_its_ports(cluster: Cluster) -> None:
