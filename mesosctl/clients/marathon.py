@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 
@@ -253,8 +254,9 @@ class MarathonClient:
         return self._change("DELETE", f"/v2/groups{_path(id)}", None, {"force": force})
 
     def request(self, method: str, path: str, body: object = None, query: Mapping[str, Any] | None = None) -> Any:
-        """The JSON of any other request, for the clients that build on this one."""
-        return self._json(self._ask(method, path, body, query))
+        """The JSON of any other request, for the clients that build on this one. None if it has no content."""
+        answer = self._ask(method, path, body, query)
+        return None if answer.status == HTTPStatus.NO_CONTENT else self._json(answer)
 
     def duplicate(self) -> MarathonClient:
         """A client of the same servers, for another thread."""
