@@ -22,7 +22,7 @@ opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 print(opener.open(sys.argv[1], sys.argv[2].encode(), timeout=10).read().decode())
 """
 TASKS = "docker ps --quiet --filter ancestor=registry.example.com/etcd:3"
-TIMES = "docker ps --all --quiet | xargs -r docker inspect --format '{{.State.StartedAt}} {{.State.FinishedAt}}'"
+TIMES = f"{TASKS} --all | xargs -r docker inspect --format '{{{{.State.StartedAt}}}} {{{{.State.FinishedAt}}}}'"
 
 
 def ask(cluster, path, **request):
