@@ -195,7 +195,7 @@ def _meant_value(app: App, problem: LabelProblem) -> str | None:
     if end == "PATH":
         return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
     if end == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
-        return None  # no slip of the finger: none of the values means TLS
+        return None  # not a typo: no valid value means TLS
     known = _VALUES.get(end, ("true", "false"))
     near = closest(value, known) or next((word for word in known if sorted(word) == sorted(value.lower())), None)
     return near if near != value and problem.fault is LabelFault.BAD_VALUE else None

@@ -124,7 +124,7 @@ def _with_gaps(value: object) -> tuple[bytes, list[Later[Any]]]:
     lists: list[Later[Any]] = []
 
     def leave_out(unknown: object) -> msgspec.Raw:
-        if not isinstance(unknown, Later):
+        if not isinstance(unknown, Later):  # msgspec asks its hooks for this exception
             raise NotImplementedError(f"{type(unknown)} cannot be encoded as JSON")
         lists.append(unknown)
         return msgspec.Raw(_GAP)

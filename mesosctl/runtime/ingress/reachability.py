@@ -73,7 +73,7 @@ async def _http1_error(contact: TaskContact) -> str | None:
 
 
 async def _exchange(address: TaskAddress, message: bytes, *, enough: int) -> bytes | None:
-    """What the task answers before it closes; None if it stays silent. Raises OSError if there is no connection."""
+    """Send a message and return the reply, or None if the task stays silent. Raises OSError if connecting fails."""
     async with asyncio.timeout(_CONNECT_SECONDS):
         reader, writer = await asyncio.open_connection(*address)
     answer = b""
