@@ -63,12 +63,25 @@ def main(daemon: Daemon[F]) -> None:
         log = logging.getLogger(daemon.name)
         for warning in warnings:
             log.warning("%s", warning)
-        asyncio.run(daemon.run(flags))
+        asyncio.run(_run(daemon, flags))
     except Exception as error:
         for failure in daemon.failures:
             if isinstance(error, failure.kinds):
                 _fail(failure.text.format(error), failure.status)
         raise
+
+
+async def _run(daemon: Daemon[F], flags: F) -> None:
+    """Once the program has closed its files and connections, callbacks that are still due may fail on them."""
+
+    def dropped(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+        reason = context.get("exception") or context["message"]
+        logging.getLogger(daemon.name).warning("Unfinished work was dropped while stopping: %r", reason)
+
+    try:
+        await daemon.run(flags)
+    finally:
+        asyncio.get_running_loop().set_exception_handler(dropped)
 
 
 def log_file(program: str, log_dir: str) -> str:

@@ -63,6 +63,7 @@ class Journal:
         """Changes that are durable, but not yet in their files."""
         self._later: asyncio.TimerHandle | None = None
         self._renewing = False
+        self._is_closed = False
         self._thread = ThreadPoolExecutor(1, "journal")
         self._writer = ThreadPoolExecutor(1, "checkpoints")
         self._encode = msgspec.json.Encoder().encode
@@ -111,13 +112,17 @@ class Journal:
 
     def after(self, effect: Callable[[], None]) -> None:
         """Call `effect` once all that was written is durable, which may be now."""
-        if self._busy:
+        if self._busy or self._is_closed:
             self._waiting.append(effect)
         else:
             effect()
 
     def close(self) -> None:
-        """Make the rest durable. Effects that still wait never happen."""
+        """Make the rest durable. Effects that still wait never happen.
+
+        Containers go on ending until the process exits. Those changes are dropped: the next agent notices them itself.
+        """
+        self._is_closed = True
         changes, self._changes = self._changes, []
         self._thread.submit(self._commit, changes)
         self._thread.shutdown()
@@ -132,6 +137,8 @@ class Journal:
             asyncio.get_running_loop().call_soon(self._start)
 
     def _start(self) -> None:
+        if self._is_closed:
+            return
         changes, self._changes = self._changes, []
         effects, self._waiting = self._waiting, []
         self._run(self._thread, self._commit, changes).add_done_callback(partial(self._durable, changes, effects))
@@ -139,7 +146,7 @@ class Journal:
     def _durable(
         self, changes: list[FileChange], effects: list[Callable[[], None]], future: asyncio.Future[None]
     ) -> None:
-        if future.cancelled() or future.exception():
+        if future.cancelled() or future.exception() or self._is_closed:
             return
         self._committed += changes
         if self._later is None:
@@ -172,7 +179,7 @@ class Journal:
         """Write the last files that the old journal names, then delete it."""
         assert self._folder is not None
         self._renewing = False
-        if not future.cancelled() and future.exception() is None:
+        if not future.cancelled() and future.exception() is None and not self._is_closed:
             changes, self._committed = self._committed, []
             self._run(self._writer, self._apply, self._folder, changes)
             self._run(self._writer, _discard, self._folder)

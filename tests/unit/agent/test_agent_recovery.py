@@ -392,10 +392,11 @@ def run_journal(folder: Path, use: Callable[[Journal], Awaitable[None]]) -> None
         errors: list[Exception] = []
         journal = Journal(str(folder), errors.append)
         journal.register("A", b"{}")
-        done = asyncio.Event()
         await use(journal)
-        journal.after(done.set)
-        await asyncio.wait_for(done.wait(), 20)
+        for _ in range(2):  # the effects of the first round may write again
+            done = asyncio.Event()
+            journal.after(done.set)
+            await asyncio.wait_for(done.wait(), 20)
         journal.close()
         assert errors == []
 
@@ -428,6 +429,30 @@ def test_effects_come_in_order_and_after_what_was_written(tmp_path: Path) -> Non
     replay(line.parent)
     assert seen == [("at once", 0), ("first", 1), ("second", 1), ("third", 1), ("fourth", 2), ("fifth", 2)]
     assert (line.parent / "x" / "y").read_bytes() == b"2"
+
+
+@pytest.mark.parametrize("turns_before_closing", [0, 1])
+def test_a_container_that_ends_while_the_agent_stops_has_no_effect(tmp_path: Path, turns_before_closing: int) -> None:
+    errors: list[object] = []
+    effects: list[str] = []
+
+    async def scenario() -> None:
+        asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
+        journal = Journal(str(tmp_path), errors.append)
+        journal.register("A", b"{}")
+        journal.put("x/early", b"1")
+        journal.after(lambda: effects.append("early"))
+        for _ in range(turns_before_closing):
+            await asyncio.sleep(0)
+        journal.close()
+        journal.put("x/late", b"2")
+        journal.after(lambda: effects.append("late"))
+        await asyncio.sleep(0.01)
+
+    asyncio.run(scenario())
+    folder = tmp_path / META / "slaves" / "A"
+    replay(folder)
+    assert (errors, effects, files(folder)) == ([], [], {"x/early": b"1"})
 
 
 def files(folder: Path) -> dict[str, bytes]:

@@ -25,3 +25,29 @@ def test_a_failure_is_told_with_its_exit_status() -> None:
         command = [sys.executable, "-c", CODE.format(error=error), "--master", "127.0.0.1:1"]
         ended = subprocess.run(command, capture_output=True, text=True, check=False)
         assert (ended.returncode, ended.stderr) == (status, told)
+
+
+LATE_CALLBACK = """
+import asyncio
+from msgspec.structs import replace
+from mesosctl.runtime.daemon import main
+from mesosctl.runtime.marathon import program
+
+def write(name):
+    raise RuntimeError(f"the {name} file is closed")
+
+async def run(flags):
+    asyncio.get_running_loop().call_soon(write, "first")
+    await asyncio.sleep(0)
+    asyncio.get_running_loop().call_soon(write, "second")
+
+main(replace(program.DAEMON, run=run))
+"""
+
+
+def test_only_a_callback_that_fails_before_the_end_has_a_traceback() -> None:
+    command = [sys.executable, "-c", LATE_CALLBACK, "--master", "127.0.0.1:1"]
+    ended = subprocess.run(command, capture_output=True, text=True, check=True)
+    *traceback, last = ended.stderr.splitlines()
+    assert traceback[-1] == "  RuntimeError: the first file is closed"
+    assert last.endswith("Unfinished work was dropped while stopping: RuntimeError('the second file is closed')")
