@@ -16,6 +16,7 @@ from typing import Any
 
 from mesosctl.runtime import agent_protocol
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
+from tests.logs import assert_no_traceback
 from tests.ports import free_port
 
 TERMINAL = {"TASK_FINISHED", "TASK_FAILED", "TASK_KILLED", "TASK_LOST", "TASK_DROPPED", "TASK_ERROR"}
@@ -66,7 +67,7 @@ def running_agent(master: FakeMaster, folder: Path, *flags: str) -> Iterator[Age
     try:
         master.registrations.get(timeout=60)
         yield agent
-        assert "Traceback" not in agent.log.read_text()
+        assert_no_traceback(agent.log.read_text())
     finally:
         master.send(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
         agent.stop()

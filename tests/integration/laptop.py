@@ -25,6 +25,7 @@ from tests.integration.docker_engine import IMAGE, PROGRAMS, make_image
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.test_access import Site, password
 from tests.integration.test_security import Authority
+from tests.logs import assert_no_traceback
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")
 SLEEP = "exec sleep 1000"
@@ -127,7 +128,7 @@ def laptop() -> Iterator[Laptop]:
             for container in subprocess.run(owned, capture_output=True, text=True).stdout.split():
                 subprocess.run(["docker", "rm", "-f", container], capture_output=True)
             subprocess.run(["docker", "rmi", "-f", IMAGE], capture_output=True)
-        assert "Traceback" not in site.log("agent") + site.log("master"), site.log("agent") + site.log("master")
+        assert_no_traceback(site.log("agent"), site.log("master"))
 
 
 def _deploy(site: Laptop) -> None:

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.integration.programs import Programs
+from tests.logs import assert_no_traceback
 from tests.ports import free_port
 
 WAIT_SECONDS = 60.0
@@ -174,4 +175,4 @@ def alone(folder: Path, programs: Programs, *flags: str) -> Iterator[Marathon]:
     marathon.until(lambda: marathon.get("/v2/info").json["frameworkId"])
     yield marathon
     marathon.kill(signal.SIGTERM)
-    assert "Traceback" not in marathon.log.read_text()
+    assert_no_traceback(marathon.log.read_text())

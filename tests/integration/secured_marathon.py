@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from mesosctl.logins import LoginEntry, format_logins, hash_password
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.test_security import ACLS, SECRET, Secure, headers
+from tests.logs import assert_no_traceback
 
 _PEOPLE = (LoginEntry("guest", "read"), LoginEntry("ci", "deploy", ("/store",)))
 
@@ -77,4 +78,4 @@ def secured_marathon(folder: Path, *, master_logins: bool = True) -> Iterator[Se
             marathon.kill()
             programs.kill("agent", signal.SIGUSR1)  # its tasks with it
             programs.stop()
-    assert "Traceback" not in marathon.log.read_text()
+    assert_no_traceback(marathon.log.read_text())

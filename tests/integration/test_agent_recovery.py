@@ -32,6 +32,7 @@ from tests import processes
 from tests.integration.agent import TERMINAL, AgentProcess, eventually
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.test_isolation import ROOT, groups, needs_cgroups, remove_groups
+from tests.logs import assert_no_traceback
 from tests.processes import processes_of, wait_for_processes
 
 CHECKPOINTED = msgspec.structs.replace(FRAMEWORK, checkpoint=True)
@@ -253,7 +254,7 @@ def test_changed_flags(site: Site) -> None:
     text = site.agent.log.read_text()
     assert "Failed to perform recovery: Incompatible agent info detected." in text
     assert f"rm -f {site.meta / 'slaves' / 'latest'}" in text
-    assert "Traceback" not in text
+    assert_no_traceback(text)
     assert len(processes_of(f"{SLEEP}49")) == 1
     site.launch("--attributes=rack:r2", "--reconfiguration_policy=additive")
     assert site.agent.process.wait(60) == 1
@@ -339,7 +340,7 @@ def test_changed_isolation(site: Site, request: pytest.FixtureRequest) -> None:
     site.kill()
     site.start(held, root)
     eventually(lambda: groups() == [])
-    assert "Traceback" not in site.agent.log.read_text()
+    assert_no_traceback(site.agent.log.read_text())
 
 
 def test_two_agents_on_one_host(site: Site, tmp_path: Path) -> None:

@@ -34,6 +34,7 @@ from tests.integration.test_task_processes import (
     assert_hides_secrets,
     shown_by,
 )
+from tests.logs import assert_no_traceback
 from tests.ports import TASK_PORTS
 
 Docker = ContainerInfo.DockerInfo
@@ -59,7 +60,7 @@ def agent(master: FakeMaster, tmp_path: Path) -> Iterator[AgentProcess]:
     try:
         master.registrations.get(timeout=60)
         yield agent
-        assert "Traceback" not in agent.log.read_text()
+        assert_no_traceback(agent.log.read_text())
     finally:
         master.send(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
         try:

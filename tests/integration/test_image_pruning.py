@@ -14,6 +14,7 @@ from mesosctl.operations.offline import _never_pruned
 from tests.integration.agent import eventually
 from tests.integration.image_registry import Registry, registry
 from tests.integration.marathon import Marathon, alone, site
+from tests.logs import assert_no_traceback
 
 FLAGS = ("--containerizers=docker,mesos", "--docker_remove_delay=0secs", "--task_log_size=1MB", "--task_log_files=3")
 PRUNING = (*FLAGS, "--image_retention=1secs")
@@ -83,7 +84,7 @@ def test_only_unneeded_images_that_the_agent_pulled_are_removed(tmp_path: Path, 
         docker("rm", bystander)
         programs.start_agent(*PRUNING)
         marathon.until(lambda: tags(images) == ["bundled", "earlier"])
-        assert "Traceback" not in (tmp_path / "agent.log").read_text()
+        assert_no_traceback((tmp_path / "agent.log").read_text())
 
 
 @pytest.mark.slow

@@ -21,6 +21,7 @@ from tests.integration.docker_engine import IMAGE, make_image
 from tests.integration.marathon import Marathon, site
 from tests.integration.programs import Programs
 from tests.integration.zookeeper import ZooKeeper
+from tests.logs import assert_no_traceback
 
 WEB_IMAGE = f"{IMAGE.partition(':')[0]}:web"
 SERVER = r"""
@@ -78,7 +79,7 @@ def marathon(master: str, tmp_path: Path) -> Iterator[Marathon]:
     marathon.change("DELETE", "/v2/groups?force=true")
     marathon.until_deployed()
     marathon.kill(signal.SIGTERM)
-    assert "Traceback" not in marathon.log.read_text()
+    assert_no_traceback(marathon.log.read_text())
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ import pytest
 from tests.clients.driver import CLIENTS
 from tests.clients.environment import marathon_interpreter
 from tests.integration.marathon import Marathon, site
+from tests.logs import assert_no_traceback
 
 
 @pytest.mark.timeout(600)
@@ -23,4 +24,4 @@ def test_the_life_of_an_app(tmp_path: Path) -> None:
             assert done.returncode == 0, f"{done.stdout}\n{done.stderr}\n{marathon.log.read_text()}"
         finally:
             marathon.kill()
-        assert "Traceback" not in marathon.log.read_text()
+        assert_no_traceback(marathon.log.read_text())

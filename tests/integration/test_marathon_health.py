@@ -14,6 +14,7 @@ import pytest
 
 from tests.integration.marathon import Marathon
 from tests.integration.marathon_site import FIRST_PORT, PORTS_OF_AN_AGENT, Site
+from tests.logs import assert_no_traceback
 
 ANSWER = r"""read -r method path version
 while read -r line && [ "$line" != "$(printf '\r')" ]; do :; done
@@ -88,7 +89,7 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> Iterator[World]:
         try:
             marathon.until(lambda: marathon.get("/v2/info").json["frameworkId"])
             yield World(site, marathon)
-            assert "Traceback" not in marathon.log.read_text()
+            assert_no_traceback(marathon.log.read_text())
         finally:
             marathon.kill()
     finally:

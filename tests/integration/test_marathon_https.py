@@ -19,6 +19,7 @@ import pytest
 
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.zookeeper import ZooKeeper
+from tests.logs import assert_no_traceback
 
 PASSWORD = "correct horse"
 CREDENTIALS = "Basic bWU6c2VjcmV0"
@@ -79,7 +80,7 @@ def pair(tmp_path: Path, zookeeper: ZooKeeper) -> Iterator[list[Secure]]:
             each.until(lambda each=each: each.ask("GET", "/v2/leader").json == {"leader": leader.address})  # type: ignore[misc]
         yield both
     for each in both:
-        assert "Traceback" not in each.log.read_text()
+        assert_no_traceback(each.log.read_text())
 
 
 def test_all_is_asked_over_https(pair: list[Secure], tmp_path: Path, zookeeper: ZooKeeper) -> None:

@@ -23,6 +23,7 @@ import pytest
 
 from tests.authority import Authority
 from tests.integration.zookeeper import ZooKeeper
+from tests.logs import assert_no_traceback
 from tests.ports import SITE_PORTS, free_port
 
 WAIT_SECONDS = 180.0
@@ -277,4 +278,4 @@ def test_an_app_keeps_answering_while_its_cluster_is_secured(cluster: Cluster, s
     assert not visitors.failed
     logs = cluster.logs()
     assert "s3cret" not in logs
-    assert "Traceback" not in logs
+    assert_no_traceback(logs)

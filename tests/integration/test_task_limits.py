@@ -8,6 +8,7 @@ import pytest
 
 from tests.integration.marathon import alone, site
 from tests.integration.test_isolation import ROOT, needs_cgroups, remove_groups
+from tests.logs import assert_no_traceback
 
 NOISE = "while sleep 0.05; do printf %0400d 7; done"
 SMALL = {"cpus": 0.01, "mem": 16}
@@ -37,6 +38,6 @@ def test_memory_and_logs_are_limited_and_running_tasks_survive_the_change(tmp_pa
                 marathon.until(lambda sandbox=sandbox: list(tmp_path.glob(f"**/executors/{sandbox}/stdout.2")))
             assert not list(tmp_path.glob("agent/slaves/**/stdout.3"))
             assert [each["id"] for each in marathon.get("/v2/apps/earlier").json["app"]["tasks"]] == [task["id"]]
-            assert "Traceback" not in (tmp_path / "agent.log").read_text()
+            assert_no_traceback((tmp_path / "agent.log").read_text())
     finally:
         remove_groups()
