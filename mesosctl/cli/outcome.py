@@ -11,15 +11,12 @@ import functools
 import sys
 from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from mesosctl.cli.common import output_option, print_document
 from mesosctl.errors import ExitCode, MesosctlError
-
-if TYPE_CHECKING:
-    from mesosctl.report import Report
 
 _META = "mesosctl.outcome"
 RESULTS = {
@@ -82,13 +79,10 @@ def add(field: str, **item: object) -> dict[str, object]:
     return item
 
 
-def add_run(report: Report, *, writes: bool) -> None:
-    """Append a run on hosts to `runs`. Plans count only in a dry run: otherwise the real run follows."""
-    from mesosctl.cli.output import summary
-
+def wants_run(*, writes: bool) -> bool:
+    """Whether a run on hosts belongs in `runs`. Plans count only in a dry run: otherwise the real run follows."""
     document = _document()
-    if document and (writes or document["dry_run"]):
-        add("runs", **summary.document(report))
+    return bool(document) and (writes or document["dry_run"])
 
 
 def _document() -> dict[str, Any]:

@@ -31,6 +31,7 @@ from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES
 
 if TYPE_CHECKING:
+    from mesosctl.inspection.status import ClusterStatus
     from mesosctl.operations.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
@@ -153,13 +154,24 @@ class Session(Events):
             for line in changes.lines(plan.report, _titles(plan.steps), width, diffs=diffs):
                 self.say(line)
 
+    def status(self) -> ClusterStatus:
+        """Ask the hosts what runs on them."""
+        from mesosctl.inspection.status import gather, with_disasters
+
+        with self.run("status") as run:
+            status = with_disasters(run, gather(run))
+        if run.report.interrupted:
+            raise KeyboardInterrupt
+        return status
+
     def watch(
         self, title: str, hosts: Sequence[str], stages: Sequence[str], *, quiet: bool
     ) -> AbstractContextManager[ReportListener]:
         return display.watch(title, hosts, stages, self.options, quiet=quiet)
 
     def ran(self, report: Report, *, writes: bool) -> None:
-        outcome.add_run(report, writes=writes)
+        if outcome.wants_run(writes=writes):
+            outcome.add("runs", **summary.document(report))
 
     def say(self, text: str) -> None:
         """Print text for people, unless standard output is for a document that says the same."""

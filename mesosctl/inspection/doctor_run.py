@@ -13,7 +13,8 @@ from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection import client_ways, control_machine, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
-from mesosctl.inspection.check import findings, proxy
+from mesosctl.inspection.check import proxy
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters

@@ -7,7 +7,8 @@ from dataclasses import dataclass
 
 from mesosctl.facts import Facts
 from mesosctl.inspection import proxy_trial
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, proxy, safety
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, proxy, safety
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.operations import package_removals
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse

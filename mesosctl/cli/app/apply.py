@@ -13,8 +13,8 @@ from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, Fields, will
 from mesosctl.cli.output.diffs import show_diff
 from mesosctl.cli.output.jobs import ApplyJobsView
-from mesosctl.cli.output.operation import perform
 from mesosctl.cli.output.verdict import accept_mistake_option, findings_document
+from mesosctl.cli.perform import perform
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan, definitions_to_apply

@@ -10,8 +10,8 @@ from mesosctl.cli.common import yes_option
 from mesosctl.cli.connection import complete_id
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, Fields, will
-from mesosctl.cli.output.operation import perform
 from mesosctl.cli.output.verdict import show_consequences
+from mesosctl.cli.perform import perform
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.destroy import DestroyApps, DestroyPlan

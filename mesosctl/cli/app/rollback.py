@@ -13,9 +13,9 @@ from mesosctl.cli.connection import id_argument
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, Fields, will
 from mesosctl.cli.output.diffs import show_diff
-from mesosctl.cli.output.operation import perform
 from mesosctl.cli.output.times import ago
 from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.cli.perform import perform
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome

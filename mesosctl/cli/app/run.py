@@ -8,8 +8,8 @@ from mesosctl.cli import outcome
 from mesosctl.cli.app.options import force_option, release_options
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.apps import AppsView, will
-from mesosctl.cli.output.operation import perform
 from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.cli.perform import perform
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.events import AppsOutcome

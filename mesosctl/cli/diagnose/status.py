@@ -41,16 +41,16 @@ def status(inventory: Path, watch: float | None, options: RunOptions) -> ExitCod
     """
     session = Session(inventory, options)
     while True:
-        cluster_status = status_table.ask(session)
+        cluster_status = session.status()
         if options.for_programs:
             document = {"cluster": session.cluster.name, "green": cluster_status.green, **cluster_status.document()}
-            open_ports = [] if misleads(cluster_status.out_of_date) else status_table.unprotected_ports(session)
+            open_ports = [] if misleads(cluster_status.out_of_date) else status_table.unprotected_ports(session.cluster)
             print_document({**document, "open_ports": open_ports}, options.output)
         else:
             if watch:
                 click.clear()
                 click.echo(f"{time.strftime('%H:%M:%S')}, every {watch:g} s")
-            status_table.show(session, cluster_status)
+            status_table.show(session.cluster, cluster_status)
         if not watch:
             return ExitCode.OK if cluster_status.green else ExitCode.FAILED
         time.sleep(watch)

@@ -8,8 +8,8 @@ from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.jobs import ApplyJobsView, DestroyJobsView
-from mesosctl.cli.output.operation import perform
 from mesosctl.cli.output.verdict import accept_mistake_option
+from mesosctl.cli.perform import perform
 from mesosctl.definitions.files import files_in, read
 from mesosctl.definitions.jobs import as_jobs, job_id
 from mesosctl.errors import ExitCode

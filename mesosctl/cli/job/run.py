@@ -11,7 +11,7 @@ from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, treat_termination_as_interrupt
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.output.job_runs import RunJobView, show_remark, write_output
-from mesosctl.cli.output.operation import perform
+from mesosctl.cli.perform import perform
 from mesosctl.definitions.jobs import job_id
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection

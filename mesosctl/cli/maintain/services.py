@@ -46,13 +46,13 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     code = session.apply(operation, yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
-    status = status_table.ask(session)
+    status = session.status()
     patience = time.monotonic() + READY_TIMEOUT
     while status.trouble and not status.disasters and time.monotonic() < patience:
         time.sleep(1)  # a new leader of Marathon subscribes a moment later
-        status = status_table.ask(session)
+        status = session.status()
     if not options.for_programs:
-        status_table.show(session, status)
+        status_table.show(session.cluster, status)
     return ExitCode.OK if status.green else ExitCode.FAILED
 
 

@@ -9,9 +9,8 @@ import click
 from mesosctl.cli.layout import wrapped
 from mesosctl.cli.output import versions
 from mesosctl.cli.output.health_lines import app_lines, certificate_lines
-from mesosctl.cli.session import Session
 from mesosctl.inspection import control_machine
-from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
+from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
@@ -25,25 +24,17 @@ WIDTHS = (12, 0)
 """Widths of the last columns: mode and clients."""
 
 
-def ask(session: Session) -> ClusterStatus:
-    with session.run("status") as run:
-        status = with_disasters(run, gather(run))
-    if run.report.interrupted:
-        raise KeyboardInterrupt
-    return status
-
-
-def show(session: Session, status: ClusterStatus) -> None:
+def show(cluster: Cluster, status: ClusterStatus) -> None:
     if control_machine.misleads(status.out_of_date):
-        lines = [*_out_of_date(status), f"status {session.cluster.name}: unknown"]
+        lines = [*_out_of_date(status), f"status {cluster.name}: unknown"]
     else:
-        lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(session, status)]
+        lines = [*_table(status.hosts), *_failures(status.hosts), *_verdict(cluster, status)]
     for line in lines:
         click.echo(wrapped(line))
 
 
-def unprotected_ports(session: Session) -> list[int]:
-    return [port.number for ports in open_ports(session.cluster).values() for port in ports]
+def unprotected_ports(cluster: Cluster) -> list[int]:
+    return [port.number for ports in open_ports(cluster).values() for port in ports]
 
 
 def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
@@ -89,7 +80,7 @@ def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
                 yield f"  → {failure.fix}"
 
 
-def _verdict(session: Session, status: ClusterStatus) -> Iterator[str]:
+def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     yield ""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
@@ -99,18 +90,18 @@ def _verdict(session: Session, status: ClusterStatus) -> Iterator[str]:
         yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
         yield f"  → {disaster.fix}"
     yield from app_lines(status)
-    yield from certificate_lines(session.cluster, status)
-    yield from versions.present(session.cluster, status.hosts)
+    yield from certificate_lines(cluster, status)
+    yield from versions.present(cluster, status.hosts)
     yield from versions.unfinalized(status.hosts)
     overall = (
         click.style("green", fg="green", bold=True) if status.green else click.style("not green", fg="red", bold=True)
     )
-    if ports := unprotected_ports(session):
+    if ports := unprotected_ports(cluster):
         yield f"Ports that need no password: {', '.join(map(str, ports))}; see mesosctl check"
-    yield from _out_of_date(status) if status.out_of_date else login_lines(session.cluster)
+    yield from _out_of_date(status) if status.out_of_date else login_lines(cluster)
     if not status.green:
         yield "Run mesosctl doctor to see the causes and how to fix them"
-    yield f"status {session.cluster.name}: {overall}"
+    yield f"status {cluster.name}: {overall}"
 
 
 def _out_of_date(status: ClusterStatus) -> Iterator[str]:

@@ -13,7 +13,7 @@ from mesosctl.cli.common import dry_run_option, yes_option
 from mesosctl.cli.connection import connection_options
 from mesosctl.cli.layout import say
 from mesosctl.cli.output import secrets as views
-from mesosctl.cli.output.operation import perform
+from mesosctl.cli.perform import perform
 from mesosctl.definitions.secret_values import checked_name, read_value
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection

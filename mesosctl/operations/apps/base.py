@@ -1,7 +1,7 @@
 """The interface of an operation on Marathon: a release, a rollback, a change of a job or a secret.
 
 It needs only a login: no inventory, SSH or lock on the hosts. It prints nothing and asks nothing. Its plan, its events
-and its outcome are data, which `cli.output.operation.perform` renders.
+and its outcome are data, which `cli.perform` renders.
 """
 
 from __future__ import annotations

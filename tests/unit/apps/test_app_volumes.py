@@ -9,7 +9,7 @@ import msgspec
 import pytest
 
 from mesosctl.clients.volumes import ask_agents, report_of
-from mesosctl.inspection.check import findings
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.runtime import agent_protocol

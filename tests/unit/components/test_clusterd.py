@@ -10,7 +10,8 @@ import pytest
 from mesosctl.distribution.offline import requirements
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
-from mesosctl.inspection.check import CheckSeverity, findings
+from mesosctl.inspection.check import CheckSeverity
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
 from mesosctl.resources.types import File, Packages

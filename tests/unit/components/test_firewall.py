@@ -20,7 +20,8 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts, assumed, firewall
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.firewall import FirewallRule
-from mesosctl.inspection.check import CheckSeverity, findings
+from mesosctl.inspection.check import CheckSeverity
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role

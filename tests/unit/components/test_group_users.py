@@ -16,7 +16,7 @@ from mesosctl.runtime.agent.containerizer.login import find_login
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.marathon.api import rights
-from mesosctl.runtime.marathon.core.task_users import TaskUsers
+from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.tasks.mesos import configuration, task_user
 from tests.unit.cli.test_cli import INVENTORY
 

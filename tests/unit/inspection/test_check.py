@@ -25,7 +25,8 @@ from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, findings, repair
+from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, repair
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.check.host import java_release
 from mesosctl.model import (
     Authentication,

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inspection.check import CheckResult, findings
+from mesosctl.inspection.check import CheckResult
+from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.editions import EDITIONS, Default
 from mesosctl.inventory.effective import EffectiveSetting, effective_settings
 from mesosctl.inventory.initial import initial, targets

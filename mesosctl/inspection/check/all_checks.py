@@ -1,0 +1,147 @@
+"""Runs all checks, and has those that are too small for a module of their own."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC, datetime
+from statistics import median
+from types import MappingProxyType
+
+from mesosctl.facts import Facts
+from mesosctl.inspection.check import (
+    CHECKS,
+    CheckResult,
+    CheckSeverity,
+    HostView,
+    addresses,
+    defaults,
+    firewall,
+    mounts,
+    network,
+    proxy,
+    safety,
+    security,
+    zookeeper_tls,
+)
+from mesosctl.inspection.check import host as host_checks
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.report import HostFailure
+from mesosctl.tasks import certificate_expiry
+from mesosctl.tasks.components import open_ports
+from mesosctl.tasks.settle import settled
+
+
+def findings(
+    cluster: Cluster,
+    facts: Mapping[str, Facts],
+    failures: Mapping[str, HostFailure],
+    unchecked: Mapping[str, Facts] = MappingProxyType({}),
+) -> list[CheckResult]:
+    """All findings, host by host in the inventory's order and in the order of CHECKS; those of the cluster come last.
+
+    `facts` are the deep facts of the hosts that answered, `failures` says why others did not; hosts that are in
+    neither were not asked. `unchecked` are the facts of hosts that are not checked, but share data with those that are.
+    """
+    all_facts = {**unchecked, **facts}
+    cluster = settled(cluster, all_facts)
+    results: list[CheckResult] = []
+    clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
+    for host in cluster.hosts:
+        if host.name in failures:
+            results += _unreached(host, failures[host.name])
+        elif host.name in facts:
+            results += _host_findings(HostView(cluster, host, facts, clock))
+    results.append(_authentication(cluster))
+    results += _volume_trash(cluster)
+    results += defaults.findings(cluster)
+    results += zookeeper_tls.findings(cluster, all_facts)
+    results += security.findings(cluster, all_facts)
+    results += safety.findings(cluster, facts, results, unchecked)
+    check_order = {check.id: place for place, check in enumerate(CHECKS)}
+    host_order = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
+    return sorted(results, key=lambda finding: (host_order[finding.host], check_order[finding.check]))
+
+
+def _authentication(cluster: Cluster) -> CheckResult:
+    """Passwords: a cluster works without them, but the operator should know what that allows."""
+    risks = []
+    for action, ports in open_ports(cluster).items():
+        any_port = _either([f"{port.number} ({port.what})" for port in ports])
+        risks.append(f"anyone who can connect to {any_port} can {action}")
+    if not risks:
+        message = "every service requires a password for changes"
+        return CheckResult(check="authentication", host="", severity=CheckSeverity.OK, message=message)
+    scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
+    return CheckResult(
+        check="authentication",
+        host="",
+        severity=CheckSeverity.WARNING,
+        message=f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
+        fix="let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
+    )
+
+
+def _volume_trash(cluster: Cluster) -> Iterator[CheckResult]:
+    """Only the bundled agent has a trash. An explicit `0secs` is the operator's decision."""
+    if cluster.distribution != "bundled" or not cluster.with_role(Role.AGENT):
+        return
+    if cluster.volume_retention:
+        message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
+        yield CheckResult(check="volume-trash", host="", severity=CheckSeverity.OK, message=message)
+        return
+    yield CheckResult(
+        check="volume-trash",
+        host="",
+        severity=CheckSeverity.WARNING,
+        message="agents delete a persistent volume immediately when its app is destroyed",
+        fix="add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
+    )
+
+
+def _either(words: Sequence[str]) -> str:
+    """`a, b or c`."""
+    return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
+
+
+def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
+    sudo_failed = failure.cause.startswith("sudo")
+    if sudo_failed:
+        yield CheckResult(check="ssh", host=host.name, severity=CheckSeverity.OK, message="logged in")
+    yield CheckResult(
+        check="sudo" if sudo_failed else "ssh",
+        host=host.name,
+        severity=CheckSeverity.ERROR,
+        message=f"{failure.cause}: {failure.message}",
+        fix=failure.fix,
+    )
+
+
+def _host_findings(view: HostView) -> Iterator[CheckResult]:
+    ssh = view.host.ssh
+    yield view.ok("ssh", f"logged in as {ssh.user}")
+    if view.facts.sudo_logs_input:
+        yield view.warning(
+            "sudo",
+            "sudo records its input (log_input), so the keys and passwords that mesosctl sends end up in its log",
+            f"add `Defaults:{ssh.user} !log_input` to sudoers, or protect that log (/var/log/sudo-io) like the keys",
+        )
+    else:
+        yield view.ok("sudo", f"{ssh.user} becomes root with sudo" if ssh.sudo else f"{ssh.user} is root")
+    yield from host_checks.findings(view)
+    yield from mounts.findings(view)
+    yield from addresses.findings(view)
+    yield from firewall.findings(view)
+    yield from network.findings(view)
+    yield from proxy.findings(view)
+    yield from _certificates(view)
+
+
+def _certificates(view: HostView) -> Iterator[CheckResult]:
+    notices = certificate_expiry.notices(view.cluster, {view.host.name: view.facts.certificates})
+    for notice in notices:
+        yield (view.error if notice.expired else view.warning)("certificates", notice.message, notice.fix)
+    if not view.facts.certificates:
+        yield view.ok("certificates", "none installed")
+    elif not notices:
+        end = datetime.fromtimestamp(min(certificate.until for certificate in view.facts.certificates), UTC)
+        yield view.ok("certificates", f"valid until {end:%Y-%m-%d}")
