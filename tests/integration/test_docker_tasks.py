@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.containerizer.base import agent_key
+from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.container_rights import never_root
 from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, Parameter, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, KillPolicy, NetworkInfo

@@ -11,7 +11,7 @@ import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent.containerizer.cgroups import host_hierarchies
-from mesosctl.runtime.agent.containerizer.disk import used_bytes
+from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, RLimitInfo
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume

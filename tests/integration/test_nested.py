@@ -17,7 +17,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from mesosctl.runtime.agent.containerizer.base import Isolator, LaunchError
+from mesosctl.runtime.agent.containerizer.base import Isolator
 from mesosctl.runtime.agent.containerizer.cgroup_isolators import PidsIsolator
 from mesosctl.runtime.agent.containerizer.cgroups import ContainerGroups, host_hierarchies
 from mesosctl.runtime.agent.fetching import Destination
@@ -25,6 +25,7 @@ from mesosctl.runtime.agent.nested import NestedContainers, Surroundings, base_e
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.operator.api import AgentOperatorApi
 from mesosctl.runtime.agent.operator.context import AgentContext
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.http.server import application, serve
 from mesosctl.runtime.process.processes import processes
 from mesosctl.runtime.protocol.agent import Call, Response

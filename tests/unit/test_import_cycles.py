@@ -1,4 +1,4 @@
-"""No part of a package of the toolkit imports one that leads back to it, not even in a function or for types."""
+"""No part of a package imports one that leads back to it, not even in a function or for types."""
 
 import ast
 import functools
@@ -12,10 +12,7 @@ import mesosctl
 
 HOME = Path(mesosctl.__file__).parent
 FOLDERS = {path.parent.relative_to(HOME) for path in HOME.glob("*/**/*.py")}
-WITH_CYCLES = {Path("cli"), Path("inspection/check")}
-"""Not yet free of them: `cli.output` asks `cli.connection` for confirmations, and the checks get their types from the
-package that runs them."""
-PACKAGES = sorted(folder for folder in FOLDERS - WITH_CYCLES if folder.parts[0] != "runtime")
+PACKAGES = sorted(FOLDERS)
 IMPORT = re.compile(r"^ *(from mesosctl[\w.]* import (?:\([^)]*\)|.*)|import mesosctl.*)", re.MULTILINE)
 """Parsing only these statements is much faster than parsing the files."""
 

@@ -5,11 +5,10 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Iterable
 from copy import copy
-from itertools import chain
 
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.nested.containers import root_of
-from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord
+from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, TaskRecord, app_of
 from mesosctl.runtime.authorization import Acls, Permit
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.http.authentication import Principal
@@ -48,21 +47,6 @@ def user_of(framework: FrameworkRecord, executor: ExecutorRecord) -> str:
     """Return the user of an executor's container, for access control lists."""
     command = executor.info.command
     return (command.user if command else None) or framework.info.user
-
-
-def app_of(executor: ExecutorRecord) -> str | None:
-    """Return the id of the app or pod that Marathon runs in a container, or None.
-
-    Marathon gives it to each task twice: in a variable, which other frameworks may pass on by accident, and in its id.
-    """
-    task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
-    command = task and (task.info.command or executor.info.command)
-    if task is None or not command or command.environment is None:
-        return None
-    app_id = next(
-        (variable.value for variable in command.environment.variables if variable.name == "MARATHON_APP_ID"), None
-    )
-    return app_id if app_id and task.id.startswith(app_id.strip("/").replace("/", "_") + ".") else None
 
 
 def check_entry(agent: Agent, permit: Permit, container_id: ContainerID, user: str | None) -> None:

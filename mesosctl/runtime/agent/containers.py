@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from mesosctl.runtime import agent_protocol, needed_images
 from mesosctl.runtime.agent import stranded_data
 from mesosctl.runtime.agent.adopted import AdoptedProcesses
-from mesosctl.runtime.agent.containerizer.base import Containerizer, LaunchError
+from mesosctl.runtime.agent.containerizer.base import Containerizer
 from mesosctl.runtime.agent.containerizer.isolation import isolators
 from mesosctl.runtime.agent.containerizer.mesos import MesosContainerizer
 from mesosctl.runtime.agent.core import Agent
@@ -33,7 +33,7 @@ from mesosctl.runtime.agent.group_accounts import prepare_accounts
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.nested import NestedContainers, surroundings_of
 from mesosctl.runtime.agent.nested.groups import NestedGroups
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, UnusableVolume
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, ExecutorState, LaunchError, UnusableVolume
 from mesosctl.runtime.agent.sandbox import create_sandbox, let_in, open_output, sandbox_path
 from mesosctl.runtime.agent.sandbox_gc import mark_ended
 from mesosctl.runtime.agent.secret_files import SecretFiles
@@ -128,9 +128,10 @@ class Containers:
             return MesosContainerizer(self._isolators, self._fork_server, clock, self._limited)
         if name == DOCKER:
             from mesosctl.runtime.agent.containerizer.docker import DockerContainerizer  # many agents have no engine
+            from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 
             docker = DockerContainerizer(self._flags, self._fork_server, clock)
-            self._images, self.docker_sessions = docker.images, docker.sessions
+            self._images, self.docker_sessions = docker.images, DockerSessions(docker.engine)
             return docker
         raise ValueError(f"Unknown containerizer '{name}': use '{MESOS}' or '{DOCKER}'")
 
@@ -210,6 +211,8 @@ class Containers:
 
     async def close(self) -> None:
         """Close connections and files. Containers keep running."""
+        if self.docker_sessions:
+            await self.docker_sessions.close()
         for containerizer in self._containerizers.values():
             await containerizer.close()
 
@@ -357,6 +360,8 @@ class Containers:
         self.agent.container_exited(container_id, status)
 
     async def _clean_up(self, executor: ExecutorRecord) -> None:
+        if self.docker_sessions:
+            self.docker_sessions.forget_within(executor.container_id)
         if containerizer := self._of(executor):
             await containerizer.clean_up(executor.container_id)
         self._secrets.remove(executor.container_id)

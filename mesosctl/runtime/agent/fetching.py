@@ -20,8 +20,9 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.containerizer.base import LaunchError, agent_key
 from mesosctl.runtime.agent.fork_server_client import ForkServer
+from mesosctl.runtime.agent.host import agent_key
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.fetcher.plan import HERE, PLAN, FetchError, Item, Plan, basename
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.process.spawn import SpawnRequest

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from pathlib import PurePosixPath
 
-from mesosctl.runtime.agent.authorized_view import app_of, user_of
+from mesosctl.runtime.agent.authorized_view import user_of
 from mesosctl.runtime.agent.core import Agent
-from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord
+from mesosctl.runtime.agent.records import ExecutorRecord, FrameworkRecord, app_of
 from mesosctl.runtime.agent.sandbox import LATEST
 from mesosctl.runtime.http.files import Needed
 

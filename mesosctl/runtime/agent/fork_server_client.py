@@ -18,7 +18,7 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from mesosctl.runtime.agent import adopted
-from mesosctl.runtime.agent.containerizer.base import LaunchError
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.process.processes import kill_tree, start_time
 from mesosctl.runtime.process.spawn import MAX_MESSAGE_BYTES, Exited, Spawned, SpawnRequest
 

@@ -6,6 +6,7 @@ The amounts are those of Apache Mesos: all processors, all memory except 1 GB, t
 
 from __future__ import annotations
 
+import hashlib
 import os
 import shutil
 
@@ -60,3 +61,8 @@ def _range(text: str) -> Value.Range:
     if not dash or not begin.isdigit() or not end.isdigit() or int(begin) > int(end):
         raise ValueError(f"Expecting a range such as 1-5, not '{text}'")
     return Value.Range(int(begin), int(end))
+
+
+def agent_key(work_dir: str) -> str:
+    """Return a short name for a work directory. It separates the agents of one host in directories that they share."""
+    return hashlib.sha256(os.path.abspath(work_dir).encode()).hexdigest()[:8]

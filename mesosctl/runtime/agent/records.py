@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from functools import cached_property
+from itertools import chain
 
 import msgspec
 
@@ -67,6 +68,10 @@ class ExecutorState(Enum):
     """Asked to shut down, or being destroyed."""
     TERMINATED = auto()
     """Its container is gone. It stays until the updates of its tasks are acknowledged."""
+
+
+class LaunchError(Exception):
+    """A container could not be started."""
 
 
 @dataclass(frozen=True)
@@ -210,3 +215,18 @@ class FrameworkRecord:
         if any(capability.type is _PARTITION_AWARE for capability in self.info.capabilities):
             return TaskState.TASK_DROPPED
         return TaskState.TASK_LOST
+
+
+def app_of(executor: ExecutorRecord) -> str | None:
+    """Return the id of the app or pod that Marathon runs in a container, or None.
+
+    Marathon gives it to each task twice: in a variable, which other frameworks may pass on by accident, and in its id.
+    """
+    task = next(chain(executor.tasks(), executor.terminated.values(), executor.completed), None)
+    command = task and (task.info.command or executor.info.command)
+    if task is None or not command or command.environment is None:
+        return None
+    app_id = next(
+        (variable.value for variable in command.environment.variables if variable.name == "MARATHON_APP_ID"), None
+    )
+    return app_id if app_id and task.id.startswith(app_id.strip("/").replace("/", "_") + ".") else None

@@ -12,7 +12,7 @@ from collections.abc import Collection
 from contextlib import suppress
 from pathlib import Path
 
-from mesosctl.runtime.agent.containerizer.base import agent_key
+from mesosctl.runtime.agent.host import agent_key
 from mesosctl.runtime.process.user import identity
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.resources import Volume

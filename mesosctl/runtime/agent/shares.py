@@ -7,8 +7,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from weakref import WeakValueDictionary
 
-from mesosctl.runtime.agent.authorized_view import app_of
-from mesosctl.runtime.agent.records import ExecutorRecord
+from mesosctl.runtime.agent.records import ExecutorRecord, app_of
 
 FETCHES, PULLS = 16, 2
 """For each app at a time. The engine downloads three layers at a time, for all images together."""

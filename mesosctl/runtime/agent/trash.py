@@ -30,7 +30,7 @@ from pathlib import Path
 import msgspec
 from msgspec import field
 
-from mesosctl.runtime.agent.containerizer.disk import used_bytes
+from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.reserve import Reserve
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk, persistence_id, volume_path
 from mesosctl.runtime.atomic_files import sync_folder, write_durably

@@ -24,8 +24,8 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
-from mesosctl.runtime.agent.containerizer.disk import used_bytes
 from mesosctl.runtime.agent.core import Agent
+from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import ExecutorState
 from mesosctl.runtime.agent.trash import Entry, EntryState, has_data
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper

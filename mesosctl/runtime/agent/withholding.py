@@ -9,11 +9,10 @@ import asyncio
 import logging
 from collections.abc import Iterable
 
-from mesosctl.runtime.agent.containerizer.base import LaunchError
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.listeners import Listener, any_is_bound, describe, listeners
 from mesosctl.runtime.agent.master_link import MasterLink
-from mesosctl.runtime.agent.records import ExecutorRecord
+from mesosctl.runtime.agent.records import ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.volume_keeper import VolumeKeeper
 from mesosctl.runtime.agent.volumes import disk_root, is_whole_disk
 from mesosctl.runtime.agent_protocol import Withheld

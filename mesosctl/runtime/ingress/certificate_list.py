@@ -17,7 +17,7 @@ from typing import NamedTuple
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 
-from mesosctl.runtime.ingress.acme import pem
+from mesosctl.runtime.ingress import pem
 
 LIST_FILE = "certificates"
 _PATTERN = re.compile(r"(\*\.)?[a-z0-9_][a-z0-9_.-]{0,252}")

@@ -13,9 +13,9 @@ from mesosctl.runtime.framework.errors import RefusedError
 from mesosctl.runtime.framework.scheduler import Scheduler
 from mesosctl.runtime.framework.session import Disconnected
 from mesosctl.runtime.marathon.api.context import Context
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.images import NeededImages
-from mesosctl.runtime.marathon.sandboxes import LeadingMaster
 from mesosctl.runtime.protocol.scheduler import Event
 
 log = logging.getLogger(__name__)

@@ -11,7 +11,7 @@ import msgspec
 from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import Setup
 from mesosctl.runtime import needed_images
-from mesosctl.runtime.marathon.core.task_users import TaskUsers
+from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.runtime.protocol.basics import Credential, FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 

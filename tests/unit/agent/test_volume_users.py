@@ -10,8 +10,8 @@ import pytest
 
 from mesosctl.logins import LoginEntry, format_logins, hash_password
 from mesosctl.marathon_model import parse_app, same_config, update_app
-from mesosctl.runtime.agent.containerizer.base import LaunchError
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.agent.volume_owner import give_volume
 from mesosctl.runtime.docker.image_accounts import parse_accounts
 from mesosctl.runtime.process.user import ROOT, Ids

@@ -15,7 +15,7 @@ from mesosctl.inspection import work_causes
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import read_bytes
 from mesosctl.resources.types import Packages
-from mesosctl.runtime.ingress.acme import pem
+from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError, failure, may_repeat
 from mesosctl.runtime.ingress.acme.renewal import DAY, HOUR, MINUTE, CertificateRenewal
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings

@@ -18,9 +18,9 @@ from mesosctl.runtime.agent.trash import EntryState, Trash, TrashRecord
 from mesosctl.runtime.ingress.acme.renewal import CertificateRecord, CertificateRenewal
 from mesosctl.runtime.ingress.feed import RouteFeed
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
+from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore
 from mesosctl.runtime.marathon.core.structs import AppHistory
-from mesosctl.runtime.marathon.jobs.structs import JobState
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.names.feed import NameFeed

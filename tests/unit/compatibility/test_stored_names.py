@@ -21,9 +21,9 @@ from mesosctl.marathon_model.job import JobSpec
 from mesosctl.runtime import agent_protocol, needed_images, stored_data
 from mesosctl.runtime.agent import checkpoint, image_pruning, journal, trash, volume_keeper
 from mesosctl.runtime.agent.nested import checkpoint as nested_checkpoint
+from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.core.secrets import SealedSecret
 from mesosctl.runtime.marathon.core.structs import AppHistory
-from mesosctl.runtime.marathon.jobs.structs import JobState
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.master import agent_records, draining, maintenance, quota, weights
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 import pytest
 
 from mesosctl.marathon_model.job import JobSchedule
-from mesosctl.runtime.marathon.jobs import cron
+from mesosctl.runtime.marathon import cron
 
 NOW = datetime(2026, 12, 26, 12, tzinfo=UTC).timestamp()
 

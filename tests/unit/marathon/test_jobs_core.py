@@ -14,11 +14,11 @@ import pytest
 from mesosctl.marathon_model import Setup
 from mesosctl.marathon_model.job import JobSchedule
 from mesosctl.marathon_model.job_admission import admit_job
+from mesosctl.runtime.marathon.core import timetable
 from mesosctl.runtime.marathon.core.effects import StateChange
-from mesosctl.runtime.marathon.jobs import timetable
-from mesosctl.runtime.marathon.jobs.runner import ONE_OFF_SECONDS
-from mesosctl.runtime.marathon.jobs.runs import KEPT_RUNS, owner
-from mesosctl.runtime.marathon.jobs.structs import JobState
+from mesosctl.runtime.marathon.core.job_runner import ONE_OFF_SECONDS
+from mesosctl.runtime.marathon.core.job_runs import KEPT_RUNS, owner
+from mesosctl.runtime.marathon.core.job_structs import JobState
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.basics import TaskID

@@ -21,7 +21,7 @@ from mesosctl.marathon_model.validation_limits import excess
 from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.runtime.http import server
 from mesosctl.runtime.marathon.api import conventions
-from mesosctl.runtime.marathon.jobs.runner import MOST_ACTIVE_RUNS
+from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS
 from tests import at_limits
 from tests.calls import calls
 from tests.unit.expected_files import assert_same

@@ -16,8 +16,8 @@ from mesosctl.runtime.marathon.api.alert_metrics import (
     of_orders,
     of_urls,
 )
+from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns, Run, RunTask
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
-from mesosctl.runtime.marathon.jobs.structs import JobState, MissedRuns, Run, RunTask
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.marathon.test_jobs_api import NIGHTLY, job
 from tests.unit.marathon.test_marathon_core_diagnosis import APP, crash, crash_loop, diagnosis, launch

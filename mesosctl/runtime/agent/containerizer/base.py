@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import hashlib
 import math
-import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Protocol
 
@@ -19,15 +17,6 @@ from mesosctl.runtime.resources import Resources
 
 MB = 2**20
 Json = dict[str, Any]
-
-
-class LaunchError(Exception):
-    """A container could not be started."""
-
-
-def agent_key(work_dir: str) -> str:
-    """Return a short name for a work directory. It separates the agents of one host in directories that they share."""
-    return hashlib.sha256(os.path.abspath(work_dir).encode()).hexdigest()[:8]
 
 
 class Holding(msgspec.Struct, frozen=True):

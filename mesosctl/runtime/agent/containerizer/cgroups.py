@@ -15,7 +15,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from mesosctl.runtime.agent.containerizer.base import agent_key
+from mesosctl.runtime.agent.host import agent_key
 
 _MOUNTS = Path("/proc/self/mountinfo")
 NESTED = "nested-"

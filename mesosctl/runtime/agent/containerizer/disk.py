@@ -3,38 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from contextlib import suppress
 from dataclasses import dataclass
 
 from mesosctl.runtime.agent.containerizer.base import MB, Holding, Isolator, Json, used_of
+from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import Ending, ExecutorRecord
 from mesosctl.runtime.protocol.tasks import TaskStatus
-
-_BLOCK = 512
-
-
-def used_bytes(directory: str) -> int:
-    """Return the disk usage of a directory. Each file counts once; mounted file systems do not count."""
-    total = 0
-    seen: set[int] = set()
-    device = os.lstat(directory).st_dev
-    for folder, folders, names in os.walk(directory):
-        folders[:] = [name for name in folders if _device(os.path.join(folder, name)) == device]
-        for name in names:
-            with suppress(FileNotFoundError):
-                file_status = os.lstat(os.path.join(folder, name))
-                if file_status.st_ino not in seen:
-                    seen.add(file_status.st_ino)
-                    total += file_status.st_blocks * _BLOCK
-    return total
-
-
-def _device(path: str) -> int | None:
-    try:
-        return os.lstat(path).st_dev
-    except FileNotFoundError:
-        return None
 
 
 @dataclass

@@ -17,15 +17,14 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.containerizer.base import MB, Json, LaunchError, holding
+from mesosctl.runtime.agent.containerizer.base import MB, Json, holding
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
 from mesosctl.runtime.agent.environment import configured_variables
 from mesosctl.runtime.agent.fork_server_client import ForkServer
 from mesosctl.runtime.agent.image_pruning import ImagePruner
-from mesosctl.runtime.agent.nested.docker_sessions import DockerSessions
 from mesosctl.runtime.agent.private_images import PrivateImages
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.sandbox import open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.agent.shares import PULLS, Shares, owner_of
@@ -74,9 +73,8 @@ class DockerContainerizer:
         self._flags = flags
         self._fork_server = fork_server
         self._clock = clock
-        self._engine = Engine(flags.docker_socket)
-        self.images = ImagePruner(self._engine, flags.work_dir, flags.image_retention, clock.now)
-        self.sessions = DockerSessions(self._engine)
+        self.engine = Engine(flags.docker_socket)
+        self.images = ImagePruner(self.engine, flags.work_dir, flags.image_retention, clock.now)
         self._log_driver, self._log_driver_until = "", -math.inf
         self._secrets = SecretFiles(flags.work_dir, flags.runtime_dir)
         self._variables = configured_variables(flags.executor_environment_variables)
@@ -136,7 +134,7 @@ class DockerContainerizer:
         return msgspec.structs.replace(
             place,
             user=str(ids_of(user)) if user else None,
-            working_directory=await self._engine.working_directory(image) or place.mapped_sandbox,
+            working_directory=await self.engine.working_directory(image) or place.mapped_sandbox,
         )
 
     async def _with_user(
@@ -152,7 +150,7 @@ class DockerContainerizer:
         if os.geteuid() != ROOT.uid or not (volumes or is_user_of_image or wanted is not None):
             return place
 
-        image = await read_accounts(self._engine, docker.image, place)
+        image = await read_accounts(self.engine, docker.image, place)
         if wanted is not None:
             place = msgspec.structs.replace(place, user=str(self._unprivileged(wanted, image, executor)))
         ids = image.resolve(create_request(place, container, command, executor.resources()).get("User"))
@@ -180,7 +178,7 @@ class DockerContainerizer:
         if not self._flags.task_log_size:
             return place
         if self._clock.monotonic() > self._log_driver_until:
-            self._log_driver = await self._engine.log_driver()
+            self._log_driver = await self.engine.log_driver()
             self._log_driver_until = self._clock.monotonic() + _LOG_DRIVER_SECONDS
         options = {"max-size": str(self._flags.task_log_size), "max-file": str(self._flags.log_files)}
         return msgspec.structs.replace(place, log_driver=self._log_driver, log_options=options)
@@ -197,8 +195,8 @@ class DockerContainerizer:
 
     async def _is_cached_for(self, name: str, owner: str) -> bool:
         if self._private is None:
-            return await self._engine.has_image(name)
-        image = await self._engine.image(name)
+            return await self.engine.has_image(name)
+        image = await self.engine.image(name)
         return image is not None and self._private.may_use(image["Id"], owner)
 
     async def _pull(self, docker: ContainerInfo.DockerInfo, executor: ExecutorRecord) -> None:
@@ -207,15 +205,15 @@ class DockerContainerizer:
         login = await asyncio.to_thread(find_login, docker.image, executor.directory, self._flags.docker_config, own)
         with open_output(executor.directory, "stderr", executor.user) as stderr:
             stderr.write(f"Pulling image '{docker.image}'\n".encode())
-        cached = {image["Id"] for image in await self._engine.images()} if self._private and has_own_login else set()
+        cached = {image["Id"] for image in await self.engine.images()} if self._private and has_own_login else set()
         began = self._clock.monotonic()
         try:
             async with self.images.pulling(docker.image):
-                await self._engine.pull(docker.image, login)
+                await self.engine.pull(docker.image, login)
         except EngineError as error:
             raise LaunchError(f"Failed to pull image '{docker.image}': {error}") from None
         self._pulls.add(self._clock.monotonic() - began)
-        if self._private and (image := await self._engine.image(docker.image)):
+        if self._private and (image := await self.engine.image(docker.image)):
             if has_own_login:
                 self._private.admit(image["Id"], owner_of(executor), was_cached=image["Id"] in cached)
             else:
@@ -240,30 +238,29 @@ class DockerContainerizer:
 
     async def _update(self, name: str, limits: Json) -> None:
         async with self._updating:  # otherwise an earlier update could overtake a later one
-            await self._engine.update(name, limits)
+            await self.engine.update(name, limits)
 
     def destroy(self, executor: ExecutorRecord) -> None:
-        self._spawn(self._engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
+        self._spawn(self.engine.kill(f"{NAME_PREFIX}{executor.container_id}", "SIGKILL"))
 
     async def clean_up(self, container_id: str) -> None:
         name = f"{NAME_PREFIX}{container_id}"
-        self.sessions.forget_within(container_id)
         try:
             await self._end(name)
         except EngineError as error:
             log.error("Cannot stop the container %s: %s", name, error)
-        self._clock.after(self._flags.docker_remove_delay, lambda: self._spawn(self._engine.remove(name)))
+        self._clock.after(self._flags.docker_remove_delay, lambda: self._spawn(self.engine.remove(name)))
 
     async def _end(self, name: str) -> None:
         """Kill a container, even if its executor was killed just before it started the container."""
         for _ in range(_CLEAN_UP_TRIES):
-            inspection = await self._engine.inspect(name)
+            inspection = await self.engine.inspect(name)
             if inspection is None or inspection["State"]["Status"] in ("exited", "dead"):
                 return
             if inspection["State"]["Status"] == "created":
-                await self._engine.remove(name)
+                await self.engine.remove(name)
             else:
-                await self._engine.kill(name, "SIGKILL")
+                await self.engine.kill(name, "SIGKILL")
             await asyncio.sleep(_CLEAN_UP_SECONDS)
 
     def limitation(self, container_id: str) -> Ending | None:
@@ -277,7 +274,7 @@ class DockerContainerizer:
         stats = None
         with suppress(EngineError, TimeoutError):
             async with asyncio.timeout(_USAGE_SECONDS):
-                stats = await self._engine.stats(f"{NAME_PREFIX}{executor.container_id}")
+                stats = await self.engine.stats(f"{NAME_PREFIX}{executor.container_id}")
         statistics = ResourceStatistics(timestamp=0.0)
         if not stats or "usage" not in stats.get("memory_stats", {}):
             return statistics
@@ -303,7 +300,7 @@ class DockerContainerizer:
     async def recover(self, executors: Sequence[ExecutorRecord]) -> None:
         container_ids = {executor.container_id for executor in executors}
         try:
-            containers = await self._engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
+            containers = await self.engine.labelled(f"{LABEL_AGENT}={self._flags.work_dir}")
             for container in containers:
                 name = container["Names"][0].lstrip("/")
                 if name.removeprefix(NAME_PREFIX) not in container_ids:
@@ -321,8 +318,7 @@ class DockerContainerizer:
     async def close(self) -> None:
         if self._pending:  # such as the kills of an agent that leaves for good
             await asyncio.wait(self._pending, timeout=_CLOSE_SECONDS)
-        await self.sessions.close()
-        await self._engine.close()
+        await self.engine.close()
 
     def _spawn(self, work: object) -> None:
         assert asyncio.iscoroutine(work)

@@ -6,7 +6,7 @@ import grp
 import pwd
 from typing import NamedTuple
 
-from mesosctl.runtime.agent.containerizer.base import LaunchError
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.docker.image_accounts import ImageAccounts
 from mesosctl.runtime.process.user import ROOT, Ids
 

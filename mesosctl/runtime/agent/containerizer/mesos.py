@@ -10,9 +10,9 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from mesosctl.runtime.agent.containerizer.base import Isolator, LaunchError, Limited, holding
+from mesosctl.runtime.agent.containerizer.base import Isolator, Limited, holding
 from mesosctl.runtime.agent.fork_server_client import ForkServer
-from mesosctl.runtime.agent.records import Ending, ExecutorRecord
+from mesosctl.runtime.agent.records import Ending, ExecutorRecord, LaunchError
 from mesosctl.runtime.agent.statistics import usages_of_processes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.container_info import in_docker

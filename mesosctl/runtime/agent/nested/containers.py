@@ -22,7 +22,7 @@ from functools import partial
 from pathlib import Path
 from typing import BinaryIO
 
-from mesosctl.runtime.agent.containerizer.base import Holding, LaunchError
+from mesosctl.runtime.agent.containerizer.base import Holding
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.fetching import Destination
 from mesosctl.runtime.agent.nested.checkpoint import KEEP_STATUS, Kept, NestedCheckpoint, wait_status
@@ -30,7 +30,7 @@ from mesosctl.runtime.agent.nested.entry import entry
 from mesosctl.runtime.agent.nested.groups import NestedGroups
 from mesosctl.runtime.agent.nested.switchboard import Switchboard
 from mesosctl.runtime.agent.nested.volumes import make_volumes
-from mesosctl.runtime.agent.records import ExecutorState
+from mesosctl.runtime.agent.records import ExecutorState, LaunchError
 from mesosctl.runtime.agent.sandbox import directory_within, open_output
 from mesosctl.runtime.agent.secret_files import SecretFiles
 from mesosctl.runtime.process.exits import exit_of

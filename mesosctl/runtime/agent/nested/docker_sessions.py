@@ -6,9 +6,9 @@ import asyncio
 import signal
 from contextlib import suppress
 
-from mesosctl.runtime.agent.containerizer.base import LaunchError
 from mesosctl.runtime.agent.nested.containers import NotFoundError, RunningError, name_of, root_of
 from mesosctl.runtime.agent.nested.docker_session import DockerSession
+from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.docker.create import NAME_PREFIX
 from mesosctl.runtime.docker.engine import Engine, EngineError
 from mesosctl.runtime.protocol.basics import ContainerID

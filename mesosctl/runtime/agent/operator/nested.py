@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 
 from aiohttp import hdrs, web
 
-from mesosctl.runtime.agent.authorized_view import app_of, check_container, check_entry, check_launch
-from mesosctl.runtime.agent.containerizer.base import Holding, LaunchError, holding_of
+from mesosctl.runtime.agent.authorized_view import check_container, check_entry, check_launch
+from mesosctl.runtime.agent.containerizer.base import Holding, holding_of
 from mesosctl.runtime.agent.nested import (
     NestedContainers,
     NotFoundError,
@@ -20,6 +20,7 @@ from mesosctl.runtime.agent.nested import (
 from mesosctl.runtime.agent.nested.containers import name_of, root_of
 from mesosctl.runtime.agent.nested.switchboard import Audience
 from mesosctl.runtime.agent.operator.context import AgentContext, Answer, Exchange, Function, Streaming
+from mesosctl.runtime.agent.records import LaunchError, app_of
 from mesosctl.runtime.container_info import in_docker
 from mesosctl.runtime.flags.kinds import parse_duration
 from mesosctl.runtime.http.answers import empty_response

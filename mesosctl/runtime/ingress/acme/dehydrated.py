@@ -20,7 +20,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from mesosctl.runtime.atomic_files import write_atomically
-from mesosctl.runtime.ingress.acme import pem
+from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 
 RUN_SECONDS = 180

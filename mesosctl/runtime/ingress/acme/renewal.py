@@ -14,7 +14,7 @@ from pathlib import Path
 import msgspec
 
 from mesosctl.runtime.atomic_files import write_atomically
-from mesosctl.runtime.ingress.acme import pem
+from mesosctl.runtime.ingress import pem
 from mesosctl.runtime.ingress.acme.dehydrated import OrderError
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
 

@@ -14,8 +14,8 @@ from mesosctl.marathon_model.answers.release import CRASHES
 from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.runtime.http.prometheus import Exposition
+from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.symptoms import describe_unserved, unserved
-from mesosctl.runtime.marathon.jobs.structs import JobState, Run
 
 SHOWN_SECONDS = 60
 """A failed or missed run is reported at least this long, so that a quick success cannot hide it between two scrapes."""

@@ -30,16 +30,16 @@ from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon import options
 from mesosctl.runtime.marathon.api.compatibility import WARNINGS, for_client
 from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.api.traffic import Traffic
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Deployment
-from mesosctl.runtime.marathon.core.task_users import TaskUsers
 from mesosctl.runtime.marathon.event_bus import Bus
 from mesosctl.runtime.marathon.event_callbacks import Callbacks
 from mesosctl.runtime.marathon.leader import MarathonLeadership
-from mesosctl.runtime.marathon.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.writer import Writer
+from mesosctl.runtime.marathon.task_users import TaskUsers
 
 T = TypeVar("T")
 LIMITS = web.AppKey("limits", ServerLimits)

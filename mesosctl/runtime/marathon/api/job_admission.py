@@ -15,9 +15,9 @@ from mesosctl.marathon_model.job import JobSchedule, JobSpec, job_app, job_path
 from mesosctl.marathon_model.job_admission import admit_job, admit_schedule, in_job
 from mesosctl.marathon_model.review import ChangeReview
 from mesosctl.marathon_model.validation_limits import room_for_one_more
+from mesosctl.runtime.marathon import cron
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.rights import require_own, require_unprivileged_job
-from mesosctl.runtime.marathon.jobs import cron
 
 _SCHEDULE = "/schedules(0)"
 

@@ -20,10 +20,10 @@ from mesosctl.marathon_model.answers.jobs import (
 )
 from mesosctl.marathon_model.job import JobSpec, job_json
 from mesosctl.runtime.http.prometheus import Exposition
+from mesosctl.runtime.marathon.core.job_runner import JobRunner
+from mesosctl.runtime.marathon.core.job_runs import is_unreachable
+from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.structs import TaskPlace
-from mesosctl.runtime.marathon.jobs.runner import JobRunner
-from mesosctl.runtime.marathon.jobs.runs import is_unreachable
-from mesosctl.runtime.marathon.jobs.structs import JobState, Run
 
 _METRIC = "service.mesosphere.marathon.job"
 

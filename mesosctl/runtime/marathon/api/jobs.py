@@ -16,8 +16,8 @@ from mesosctl.runtime.marathon.api.context import Context, answer, body, caller,
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission, read_schedule
 from mesosctl.runtime.marathon.api.job_views import job_view, run_view, schedule_views
-from mesosctl.runtime.marathon.jobs.runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
-from mesosctl.runtime.marathon.jobs.structs import Run
+from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
+from mesosctl.runtime.marathon.core.job_structs import Run
 
 _JOB = "/v1/jobs/{job}"
 _WITH_SCHEDULES = "/v0/scheduled-jobs"

@@ -15,10 +15,10 @@ from mesosctl.runtime.marathon.api.context import Context, answer, flag, number
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.job_views import log_sources
 from mesosctl.runtime.marathon.api.jobs import known_job
+from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
-from mesosctl.runtime.marathon.sandboxes import SandboxFile, open_file
 
 FILES = ("stdout", "stderr")
 MAX_BYTES = 2**20

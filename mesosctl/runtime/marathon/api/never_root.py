@@ -10,7 +10,7 @@ from mesosctl.marathon_model.app import AppVersionInfo
 from mesosctl.marathon_model.group import put_all, touched
 from mesosctl.runtime.marathon.api.rights import privileges_for
 from mesosctl.runtime.marathon.api.unprivileged import can_be_kept_from_root
-from mesosctl.runtime.marathon.core.task_users import TaskUsers
+from mesosctl.runtime.marathon.task_users import TaskUsers
 
 
 def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:

@@ -17,10 +17,10 @@ from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
 from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.names import NameRoutes
+from mesosctl.runtime.marathon.api.real_use import measure
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
-from mesosctl.runtime.marathon.real_use import measure
 
 
 class OverviewRoutes:

@@ -35,7 +35,7 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import APP, route_of
 from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.task_users import NOBODY, TaskUsers
+from mesosctl.runtime.marathon.task_users import NOBODY, TaskUsers
 
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}

@@ -16,7 +16,7 @@ import msgspec
 
 from mesosctl.marathon_model import RunSpec, Violation, app, pod
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
-from mesosctl.runtime.marathon.core.task_users import NOBODY
+from mesosctl.runtime.marathon.task_users import NOBODY
 
 BURST = 4
 """How many times its `mem` a task may use by `resourceLimits`."""

@@ -19,6 +19,7 @@ from mesosctl.marathon_model import Pod, RunSpec, config_version
 from mesosctl.runtime.clock import Clock, each_in_turn
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.job_runner import JobRunner
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer
 from mesosctl.runtime.marathon.core.offer_resources import (
@@ -46,7 +47,6 @@ from mesosctl.runtime.marathon.core.structs import (
     safe_id,
 )
 from mesosctl.runtime.marathon.core.task_info import task_info
-from mesosctl.runtime.marathon.jobs.runner import JobRunner
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource

@@ -15,7 +15,7 @@ import msgspec
 from msgspec import field
 
 from mesosctl.marathon_model import Group, Pod, RunSpec
-from mesosctl.runtime.marathon.jobs.structs import StoredJobs
+from mesosctl.runtime.marathon.core.job_structs import StoredJobs
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus

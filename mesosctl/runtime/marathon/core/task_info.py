@@ -15,8 +15,8 @@ from mesosctl.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpChec
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, never_root
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
-from mesosctl.runtime.marathon.core.task_users import NOBODY
 from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.marathon.task_users import NOBODY
 from mesosctl.runtime.protocol import tasks
 from mesosctl.runtime.protocol.basics import (
     AgentID,

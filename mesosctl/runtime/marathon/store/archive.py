@@ -29,6 +29,7 @@ from mesosctl.runtime.marathon.core.effects import (
     SecretChanged,
     StateChange,
 )
+from mesosctl.runtime.marathon.core.job_structs import JobChanged, JobsCurrent, JobStateChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret
 from mesosctl.runtime.marathon.core.structs import (
     MAX_MESSAGE_CHARACTERS,
@@ -38,7 +39,6 @@ from mesosctl.runtime.marathon.core.structs import (
     InstanceTask,
     Snapshot,
 )
-from mesosctl.runtime.marathon.jobs.structs import JobChanged, JobsCurrent, JobStateChanged
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.marathon.store.records import GroupNode, StoredDeployment, StoredInstance, TreeChange, read, write

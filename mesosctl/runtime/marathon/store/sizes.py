@@ -7,7 +7,7 @@ from urllib.parse import quote
 
 from mesosctl.marathon_model import App, Violation
 from mesosctl.runtime.marathon.core.effects import DeploymentAdded, RootChanged, SecretChanged, StateChange
-from mesosctl.runtime.marathon.jobs.structs import JobChanged
+from mesosctl.runtime.marathon.core.job_structs import JobChanged
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.trees import difference
 

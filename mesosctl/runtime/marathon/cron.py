@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from mesosctl.marathon_model import Violation
 from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.marathon_model.job import JobSchedule
-from mesosctl.runtime.marathon.jobs.cron_readings import other_readings, zone_reading
+from mesosctl.runtime.marathon.cron_readings import other_readings, zone_reading
 
 _FIELDS = 5
 _LONGEST = 1000

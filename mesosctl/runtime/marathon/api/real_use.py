@@ -10,8 +10,8 @@ from aiohttp import hdrs
 
 from mesosctl.marathon_model.answers.status import InstanceUse
 from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, executor_ids
 from mesosctl.runtime.marathon.core.structs import TaskPlace
-from mesosctl.runtime.marathon.sandboxes import LeadingMaster, executor_ids
 
 MOST_AGENTS = 50
 """Asked for one request. Each of them measures all its containers."""

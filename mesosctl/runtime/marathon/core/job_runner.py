@@ -22,17 +22,10 @@ from mesosctl.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
 from mesosctl.marathon_model.job import ONE_OFF, JobSpec, job_app
 from mesosctl.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
 from mesosctl.runtime.clock import Clock, Timer
+from mesosctl.runtime.marathon.core import job_runs, timetable
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
-from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, obstacle
-from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
-from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
-from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
-from mesosctl.runtime.marathon.core.set_aside import Faults, checked_launch_size
-from mesosctl.runtime.marathon.core.task_info import kill_policy, task_info
-from mesosctl.runtime.marathon.fair_share import TurnQueue
-from mesosctl.runtime.marathon.jobs import runs, timetable
-from mesosctl.runtime.marathon.jobs.structs import (
+from mesosctl.runtime.marathon.core.job_structs import (
     JobChange,
     JobChanged,
     JobsCurrent,
@@ -42,6 +35,13 @@ from mesosctl.runtime.marathon.jobs.structs import (
     RunTask,
     StoredJobs,
 )
+from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, obstacle
+from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
+from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
+from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
+from mesosctl.runtime.marathon.core.set_aside import Faults, checked_launch_size
+from mesosctl.runtime.marathon.core.task_info import kill_policy, task_info
+from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 
@@ -297,7 +297,7 @@ class JobRunner:
     def status(self, status: TaskStatus) -> bool:
         """Apply a status update, and acknowledge it once it is stored. Returns False if it is not about a job."""
         task_id = status.task_id.value
-        if (ids := runs.owner(task_id)) is None:
+        if (ids := job_runs.owner(task_id)) is None:
             return False
 
         def acknowledge() -> None:
@@ -316,7 +316,9 @@ class JobRunner:
             # The answer to a reconciliation lacks the exit code, which the agent is about to send again.
             watch.awaits_exit_code, watch.contacted = True, self._clock.monotonic()
             return True
-        changed = runs.after_status(run, run.task, status, entry.job.run.restart, self._age(watch), self._clock.now())
+        changed = job_runs.after_status(
+            run, run.task, status, entry.job.run.restart, self._age(watch), self._clock.now()
+        )
         self._save_run(entry, changed, acknowledge)
         if changed.finished_at is None:
             self._give_up_if_unreachable(entry, changed)
@@ -389,12 +391,12 @@ class JobRunner:
         return run
 
     def _provision(self, entry: _JobEntry, run: Run, match: Match, secrets: SecretValues) -> TaskInfo:
-        task = RunTask(runs.task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
+        task = RunTask(job_runs.task_id(entry.job.id, run), match.agent.id, match.agent.host, self._clock.now())
         variables = {"METRONOME_JOB_ID": entry.job.id, "METRONOME_JOB_RUN_ID": run.id}
         info = task_info(replace(entry.app, env=variables | entry.app.env), task.id, match, self._options, secrets)
         watch, now = entry.watches[run.id], self._clock.monotonic()
         entry.watches[run.id], entry.declined = _RunWatch(watch.created, now, now), {}
-        self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-runs.KEPT_TASKS :]))
+        self._save_run(entry, replace(run, attempts=run.attempts + 1, tasks=(*run.tasks, task)[-job_runs.KEPT_TASKS :]))
         return replace(info, name=f"{run.id}.{info.name}", discovery=None)  # not to be found under an app's name
 
     def _check(self, entry: _JobEntry, run: Run) -> None:
@@ -412,7 +414,10 @@ class JobRunner:
             if now - watch.contacted >= _ASK_SECONDS:
                 watch.contacted = now
                 self._effects.reconcile([(task.id, task.agent_id)])
-        elif not (task.started_at or runs.is_unreachable(task)) and now - watch.launched > self._options.launch_timeout:
+        elif (
+            not (task.started_at or job_runs.is_unreachable(task))
+            and now - watch.launched > self._options.launch_timeout
+        ):
             self.stop(entry.job.id, run, f"not running after {self._options.launch_timeout:g} s")
 
     def _enqueue_if_ready(self, entry: _JobEntry, run: Run) -> None:
@@ -431,7 +436,7 @@ class JobRunner:
         if run.planned_at is not None and run.start_within is not None and not run.tasks and age > run.start_within:
             reason = f"not started within startingDeadlineSeconds: {self.obstacle(entry.job.id)}"
             self._waiting.discard(_run_key(entry, run))
-            self._save(entry, timetable.with_missed(runs.without_run(entry.state, run), run.planned_at, reason))
+            self._save(entry, timetable.with_missed(job_runs.without_run(entry.state, run), run.planned_at, reason))
         elif age > run.launch_after + limit:
             self._fail(entry, run, f"not launched within {limit} s (maxLaunchDelay): {self.obstacle(entry.job.id)}")
         else:
@@ -440,7 +445,7 @@ class JobRunner:
 
     def _give_up_if_unreachable(self, entry: _JobEntry, run: Run) -> None:
         """A task that returns without a run is killed."""
-        if run.stopping and run.task and runs.is_unreachable(run.task):
+        if run.stopping and run.task and job_runs.is_unreachable(run.task):
             message = f"{run.stopping}; {run.task.host} is unreachable, so its task may still be running"
             self._fail(entry, replace(run, tasks=(*run.tasks[:-1], replace(run.task, ended=True))), message)
 
@@ -455,7 +460,7 @@ class JobRunner:
 
     def _save_run(self, entry: _JobEntry, run: Run, then: Callable[[], None] = lambda: None) -> None:
         self._waiting.discard(_run_key(entry, run))
-        self._save(entry, runs.with_run(entry.state, run), then)
+        self._save(entry, job_runs.with_run(entry.state, run), then)
 
     def _save(self, entry: _JobEntry, state: JobState, then: Callable[[], None] = lambda: None) -> None:
         changes = () if state == entry.state else (JobStateChanged(entry.job.id, state),)

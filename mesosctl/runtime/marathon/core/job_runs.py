@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from mesosctl.marathon_model.job import Restart
 from mesosctl.runtime.marathon.core.conditions import condition_of
+from mesosctl.runtime.marathon.core.job_structs import JobState, Run, RunTask
 from mesosctl.runtime.marathon.core.structs import Condition
-from mesosctl.runtime.marathon.jobs.structs import JobState, Run, RunTask
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 
 KEPT_RUNS = 10
