@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import signal
 from collections.abc import Callable, Iterator
@@ -59,6 +60,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         assign_tier(item)
     if "PYTEST_XDIST_WORKER" in os.environ:
         items.sort(key=turn)
+
+
+def pytest_collection_finish() -> None:
+    """The collected tests and their modules live to the end, so the garbage collector need not look at them again."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.hookimpl(trylast=True)

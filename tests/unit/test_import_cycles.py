@@ -1,32 +1,16 @@
 """No part of a package imports one that leads back to it, not even in a function or for types."""
 
-import ast
-import functools
 import graphlib
-import re
 from pathlib import Path
 
 import pytest
 
 import mesosctl
+from tests.unit.imports import imports_of
 
 HOME = Path(mesosctl.__file__).parent
 FOLDERS = {path.parent.relative_to(HOME) for path in HOME.glob("*/**/*.py")}
 PACKAGES = sorted(FOLDERS)
-IMPORT = re.compile(r"^ *(from mesosctl[\w.]* import (?:\([^)]*\)|.*)|import mesosctl.*)", re.MULTILINE)
-"""Parsing only these statements is much faster than parsing the files."""
-
-
-def imported_names(source):
-    """The full name of everything that a source imports from mesosctl."""
-    for statement in ast.parse("\n".join(IMPORT.findall(source))).body:
-        prefix = f"{statement.module}." if isinstance(statement, ast.ImportFrom) else ""
-        yield from (prefix + alias.name for alias in statement.names)
-
-
-@functools.cache
-def imports_of(path):
-    return list(imported_names(path.read_text()))
 
 
 def cycle_in(folder, package):

@@ -5,6 +5,7 @@ import re
 from pathlib import Path
 
 import mesosctl
+from tests.unit.imports import imports_of
 
 LAYERS = (
     {"atomic_files", "errors", "frozen", "polling", "text", "__version__"},
@@ -32,16 +33,7 @@ HOME = Path(mesosctl.__file__).parent
 
 def imported(path):
     """The packages of mesosctl that a file imports, also inside functions and for types alone."""
-    found = set()
-    for node in ast.walk(ast.parse(path.read_text())):
-        if isinstance(node, ast.ImportFrom) and node.module:
-            names = [f"mesosctl.{each.name}" for each in node.names] if node.module == "mesosctl" else [node.module]
-        elif isinstance(node, ast.Import):
-            names = [each.name for each in node.names]
-        else:
-            continue
-        found |= {name.split(".")[1] for name in names if name.startswith("mesosctl.")}
-    return found
+    return {name.split(".")[1] for name in imports_of(path) if name.startswith("mesosctl.")}
 
 
 def package_of(path):
@@ -110,7 +102,7 @@ def test_a_class_name_stands_for_one_thing():
     for foreign in ({"runtime"}, {package_of(path) for path in HOME.rglob("*.py")} - {"runtime"} - SHARED):
         places = {}
         for path in sorted(HOME.rglob("*.py")):
-            names = {node.name for node in ast.parse(path.read_text()).body if isinstance(node, ast.ClassDef)}
+            names = set(re.findall(r"^class (\w+)[(:]", path.read_text(), re.MULTILINE))
             for name in names - named_by_others if package_of(path) not in foreign else ():
                 places.setdefault(name, []).append(str(path.relative_to(HOME)))
         twice += [(name, files) for name, files in places.items() if len(files) > 1]

@@ -1,11 +1,11 @@
 """Which part of the runtime may import which. Imports inside functions and for types alone count too."""
 
-import ast
 import graphlib
 from functools import cache
 from pathlib import Path
 
 import mesosctl
+from tests.unit.imports import imports_of
 
 LAYERS = (
     {
@@ -44,23 +44,8 @@ def module_name(path):
     return ".".join(path.relative_to(HOME.parent).with_suffix("").parts).removesuffix(".__init__")
 
 
-def statements(body):
-    """All statements, at any depth. `ast.walk` would also visit every expression, which takes much longer."""
-    for node in body:
-        yield node
-        for block in ("body", "orelse", "finalbody", "handlers", "cases"):
-            yield from statements(getattr(node, block, ()))
-
-
 def imported_modules(path, modules):
-    for node in statements(ast.parse(path.read_text()).body):
-        if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
-        elif isinstance(node, ast.ImportFrom):
-            assert not node.level, f"{path} has a relative import, which this test cannot follow"
-            for alias in node.names:
-                submodule = f"{node.module}.{alias.name}"
-                yield submodule if submodule in modules else node.module
+    return {name if name in modules else name.rpartition(".")[0] for name in imports_of(path)}
 
 
 @cache

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import re
 import shutil
 import subprocess
@@ -23,6 +22,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, python_of
+from tests.unit.imports import imports_of
 from tests.unit.test_layers import SHARED
 
 PACKAGE = Path(mesosctl.__file__).parent
@@ -35,23 +35,9 @@ HERE = Platform(
 
 
 def imported(folder: Path) -> set[str]:
-    """The modules that Python files import, by their full names."""
-    found: set[str] = set()
-    for path in (*folder.rglob("*.py"), *folder.parent.glob(f"{folder.name}.py")):
-        for node in ast.walk(ast.parse(path.read_text())):
-            if isinstance(node, ast.Import):
-                found |= {name.name for name in node.names}
-            elif isinstance(node, ast.ImportFrom) and node.module:
-                found |= {node.module}
-    return found
-
-
-def test_the_runtime_imports_nothing_of_the_toolkit_nor_the_toolkit_of_it() -> None:
-    own = {name for name in imported(PACKAGE / "runtime") if name.split(".")[0] == "mesosctl"}
-    assert {name.split(".")[1] for name in own} <= {"runtime", *SHARED}
-    for folder in PACKAGE.iterdir():
-        if folder.is_dir() and folder.name != "runtime":
-            assert {name for name in imported(folder) if name.startswith("mesosctl.runtime")} == set(), folder.name
+    """The full name of everything that a package or a module imports."""
+    paths = (*folder.rglob("*.py"), *folder.parent.glob(f"{folder.name}.py"))
+    return {name for path in paths for name in imports_of(path)}
 
 
 def test_runtime_imports_match_the_bundle_and_pyproject() -> None:

@@ -29,18 +29,20 @@ INSTEAD = {
 
 def texts(source: Path) -> Iterator[tuple[int, str]]:
     """String literals, without docstrings."""
-    tree = ast.parse(source.read_text())
-    documents = {id(node.value) for node in ast.walk(tree) if isinstance(node, ast.Expr)}
-    for node in ast.walk(tree):
+    nodes = list(ast.walk(ast.parse(source.read_text())))
+    documents = {id(node.value) for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
         if isinstance(node, ast.Constant) and isinstance(node.value, str) and id(node) not in documents:
             yield node.lineno, node.value
 
 
 def test_messages_avoid_phrases_that_read_as_translated() -> None:
+    any_phrase = re.compile("|".join(INSTEAD), re.IGNORECASE)
     found = [
         f"{source.relative_to(SOURCES)}:{line}: {text!r}, instead of {match[0]!r} write: {better}"
         for source in SOURCES.rglob("*.py")
         for line, text in texts(source)
+        if any_phrase.search(text)
         for pattern, better in INSTEAD.items()
         if (match := re.search(pattern, text, re.IGNORECASE))
     ]

@@ -4,6 +4,7 @@ import itertools
 import json
 import shutil
 from dataclasses import replace
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -31,9 +32,14 @@ def state():
     return ClusterState(cluster().state_dir)
 
 
+@cache
+def directory():
+    """The same in all tests. Loading the inventory while its secrets are lost would make new ones each time."""
+    return configuration_directory(cluster())
+
+
 def files_of(host):
-    directory = configuration_directory(cluster())
-    resources = {name: host.resources.get(f"file {directory}/{name}") for name in recover_vault.FILES}
+    resources = {name: host.resources.get(f"file {directory()}/{name}") for name in recover_vault.FILES}
     return {name: getattr(file, "content", "") for name, file in resources.items()} | {recover_vault.KEYSTORE: ""}
 
 

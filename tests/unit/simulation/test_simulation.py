@@ -5,7 +5,6 @@ MESOSCTL_TEST_SEED=4711 pytest tests/unit/simulation -k seed -s        # one run
 
 from __future__ import annotations
 
-import gc
 import logging
 import os
 import random
@@ -26,13 +25,9 @@ _UNTIL_SEEN = 400
 
 
 @pytest.fixture(autouse=True)
-def quick() -> Iterator[None]:
-    """Without the logs, and without a collector that looks at all other tests' objects again and again."""
+def without_logs() -> Iterator[None]:
     logging.disable(logging.CRITICAL)
-    gc.collect()
-    gc.freeze()
     yield
-    gc.unfreeze()
     logging.disable(logging.NOTSET)
 
 

@@ -1,0 +1,25 @@
+"""What a source file imports, for the tests of the design."""
+
+import ast
+from functools import cache
+
+
+def statements(body):
+    """All statements, at any depth. `ast.walk` would also visit every expression, which takes much longer."""
+    for node in body:
+        yield node
+        for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+            yield from statements(getattr(node, block, ()))
+
+
+@cache
+def imports_of(path):
+    """The full name of everything that a file imports, also inside functions and for types alone."""
+    names = []
+    for node in statements(ast.parse(path.read_text()).body):
+        if isinstance(node, ast.Import):
+            names += [alias.name for alias in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            assert not node.level, f"{path} has a relative import, which these tests cannot follow"
+            names += [f"{node.module}.{alias.name}" for alias in node.names]
+    return tuple(names)
