@@ -2,12 +2,14 @@
 VENV := .venv
 BIN := $(VENV)/bin
 LAB := demo
+# The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
+PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
 PYTEST := $(BIN)/pytest --durations=15
 FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint bench bench-runtime chaos clean
+.PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint lint-types lint-roles bench bench-runtime chaos clean
 
 # The hosts are new and on this machine, so nobody has to compare their keys.
 demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind a proxy, with the guide's nginx app
@@ -53,12 +55,17 @@ fuzz: $(VENV)/.ready  ## The unit tests with generated cases that are new each t
 lint: $(VENV)/.ready
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
+	$(MAKE) --no-print-directory --jobs=2 --output-sync lint-types lint-roles
+
+lint-types: $(VENV)/.ready
 	$(BIN)/mypy
+
+lint-roles: $(VENV)/.ready
 	LC_ALL=C.UTF-8 PATH=$(CURDIR)/$(BIN):$$PATH $(BIN)/ansible-lint --offline roles
 
 # The peers get an environment without mesosctl, because pyinfra needs an older Paramiko.
 bench: system $(VENV)/.ready bench-runtime  ## Speed beside ansible-core, pyinfra and plain ssh, and that of the runtime
-	python3 -m venv $(VENV)/peers
+	$(PYTHON) -m venv $(VENV)/peers
 	$(VENV)/peers/bin/pip install --quiet 'ansible-core>=2.17' 'pyinfra>=3.0'
 	$(BIN)/python -m tests.bench.cluster --json bench-cluster.json
 	$(BIN)/python -m tests.bench --peers $(VENV)/peers/bin --json bench.json
@@ -98,9 +105,9 @@ $(VENV)/.ready: $(VENV)/.dev
 	touch $@
 
 $(VENV)/.dev: pyproject.toml
-	@command -v python3 >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
-	@python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
-	python3 -m venv $(VENV) || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
+	@command -v $(PYTHON) >/dev/null || { echo "python3 is missing: apt-get install python3 python3-venv" >&2; exit 1; }
+	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || { echo "Python 3.11 or newer is needed" >&2; exit 1; }
+	$(PYTHON) -m venv $(VENV) || { echo "python3-venv is missing: apt-get install python3-venv" >&2; exit 1; }
 	$(BIN)/pip install --quiet --editable '.[dev]'
 	touch $@
 
