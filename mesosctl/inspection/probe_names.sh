@@ -7,9 +7,9 @@
 with_file='mount --bind "$0" /etc/resolv.conf && RES_OPTIONS="timeout:2 attempts:2" exec "$@"'
 request='exec 3<>"/dev/tcp/$0/53" && printf "GET / HTTP/1.0\r\n\r\n" >&3 && read -r version _ <&3 && [ "${version%/*}" = HTTP ]'
 
-# address_of NAME FILE NETWORK
+# address_of NAME FILE NETWORK: of either family, because the masters may have IPv6 addresses alone.
 address_of() {
-	nsenter --net="$3" unshare --mount sh -c "$with_file" "$files/$2" timeout 6 getent -s dns ahostsv4 "$1." 2>/dev/null |
+	nsenter --net="$3" unshare --mount sh -c "$with_file" "$files/$2" timeout 6 getent -s dns hosts "$1." 2>/dev/null |
 		sed -n '1s/ .*//p'
 }
 
