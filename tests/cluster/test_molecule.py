@@ -8,11 +8,16 @@ import pytest
 
 from tests.cluster.test_roles import ROLES, run
 
-pytestmark = pytest.mark.slow
-SCENARIOS = [(file.parents[2].name, file.parent.name) for file in sorted(ROLES.glob("*/molecule/*/molecule.yml"))]
+IN_THE_GATE = ("zookeeper", "default")
 
 
-@pytest.mark.parametrize(("role", "scenario"), SCENARIOS)
+def scenarios():
+    for file in sorted(ROLES.glob("*/molecule/*/molecule.yml")):
+        names = file.parents[2].name, file.parent.name
+        yield pytest.param(*names, marks=pytest.mark.hosts if names == IN_THE_GATE else pytest.mark.slow)
+
+
+@pytest.mark.parametrize(("role", "scenario"), list(scenarios()))
 def test_scenario_passes(role, scenario):
     screen = run(["molecule", "test", "--scenario-name", scenario], ROLES / role, dict(os.environ))
     assert "Molecule executed 1 scenario (1 successful)" in screen
