@@ -6,7 +6,6 @@ import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import tomllib
 import zipfile
 from dataclasses import replace
@@ -56,8 +55,7 @@ def prefix(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """A bundle for this machine's own Python, packed and unpacked."""
     folder = tmp_path_factory.mktemp("bundles")
     packed = bundled.bundle(HERE, folder)
-    with tarfile.open(packed.path) as archive:
-        archive.extractall(folder, filter="fully_trusted")
+    subprocess.run(["tar", "-xf", packed.path, "-C", folder], check=True)
     (folder / "mesos").rename(folder / "elsewhere")
     return folder / "elsewhere"
 
