@@ -125,7 +125,7 @@ def test_features_cannot_be_turned_off_under_their_apps(cluster):
     assert re.findall(r": ([^:]+) \[(.+)\]", refusal) == [
         ("job shop.dump", "lost-secrets"),
         ("/shop/web", "lost-names"),
-        ("/shop/web", "lost-urls"),
+        ("/pg, /shop/web", "lost-urls"),  # the ingress serves the service port of every app
     ]
     cluster.mesosctl("plan")
 
