@@ -18,9 +18,10 @@ def test_what_is_offered_is_what_is_recorded() -> None:
 def test_every_command_with_json_output_has_its_fields_recorded() -> None:
     options = (line.removeprefix("option mesosctl ") for line in released.lines("option"))
     commands = {option.removesuffix(" --output json") for option in options if option.endswith(" --output json")}
-    assert commands == {command for _, command, _ in STEPS}, "add a step to TOUR in tests/surface/documents.py"
+    toured = {command for _, command, _ in STEPS}
+    assert commands <= toured, "add a step to TOUR in tests/surface/documents.py"
     recorded = {line.removeprefix("document ").partition(":")[0] for line in released.lines("document")}
-    assert commands == recorded, "run: python -m tests.surface --documents"
+    assert commands == toured == recorded, "run: python -m tests.surface --documents"
 
 
 @pytest.mark.parametrize(("offered", "message"), [([], r"Keep these.*\nold"), (["old", "new"], r"`record`:\nnew")])
