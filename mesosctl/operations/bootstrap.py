@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from mesosctl.model import Host
+from mesosctl.model import Host, Role
 from mesosctl.operations import agent_logins, hooks, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
@@ -15,6 +15,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
+from mesosctl.tasks.common import is_address
 from mesosctl.text import host_list
 
 
@@ -48,6 +49,7 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             context.events.say(
                 f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
             )
+        _warn_of_unknown_names(context)
         if dropped := agent_logins.dropped_agents(context):
             refuse(agent_logins.cut_off_tasks(context), context.accepted)
             context.events.say(f"The inventory has no agent at {host_list(dropped, 60)}; the masters will refuse it.")
@@ -83,6 +85,20 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
 def _masters_to_tell(context: Context) -> list[Host]:
     stages = context.limit.stages
     return agent_logins.masters_to_tell(context) if stages is None or hooks.CONFIGURE in stages else []
+
+
+def _warn_of_unknown_names(context: Context) -> None:
+    """An agent registers under its name, which only the hosts of this run get in /etc/hosts."""
+    cluster, facts = context.cluster, context.facts
+    selected = facts.keys() & {host.name for host in context.limit.hosts}
+    is_joining = any(facts[name].enabled for name in facts.keys() - selected)
+    agents = (host for host in cluster.with_role(Role.AGENT) if host.name in selected)
+    new = [host.name for host in agents if not facts[host.name].enabled and not is_address(host.name)]
+    if cluster.hosts_file and is_joining and new:
+        context.events.warn(
+            f"warning: the hosts outside --limit do not get {host_list(new, 60)} in /etc/hosts. Health checks, the "
+            "ingress and VIPs may not reach tasks there until you run: mesosctl bootstrap --limit prepare"
+        )
 
 
 def _installs(context: Context) -> bool:

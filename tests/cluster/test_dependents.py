@@ -149,7 +149,8 @@ def test_a_restart_that_breaks_an_app_fails(cluster):
     )
     failed = cluster.mesosctl("restart", "mesos-agent", "--yes", expect=ExitCode.FAILED)
     cluster.sh("h2", f"rm -r /tmp/broken {folder}; systemctl daemon-reload")
-    assert re.findall(r"  - (\S+):", failed.stderr) == ["/shop/web"]
+    _, _, broken = failed.stderr.partition("worked before and do not now")
+    assert re.findall(r"  - (\S+):", broken) == ["/shop/web"]
     cluster.mesosctl("app", "destroy", "/shop/web", "--yes", "--force")
 
 
@@ -165,7 +166,8 @@ def test_a_copy_of_an_agent_joins_by_the_printed_advice(cluster):
     assert "would end" not in refusal
     cluster.mesosctl("stop-cluster", "--limit", "h3", "--yes")
     cluster.mesosctl("exec", "--limit", "h3", "--", "rm", "-r", "/var/lib/mesos/agent/meta")
-    cluster.mesosctl("bootstrap", "--limit", "h3", "--yes")
+    assert "bootstrap --limit prepare" in cluster.mesosctl("bootstrap", "--limit", "h3", "--yes").stderr
+    cluster.mesosctl("bootstrap", "--limit", "prepare", "--yes")
     cluster.mesosctl("start-cluster", "--limit", "h3")
     assert cluster.green_status()["masters"]["agents"] == 2
 

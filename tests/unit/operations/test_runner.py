@@ -190,6 +190,22 @@ def test_the_facts_are_gathered_again_after_a_question(mesosctl, hosts, monkeypa
     assert sorted(hosts.gathered) == sorted(host.name for host in cluster().hosts)
 
 
+@pytest.mark.parametrize(
+    ("installed", "line", "is_warned"),
+    [
+        (["m1"], "bootstrap -y --limit a1", True),
+        (["m1"], "bootstrap -y", False),
+        (["m1", "a1"], "bootstrap -y --limit a1", False),
+        ([], "bootstrap -y --limit a1", False),
+    ],
+)
+def test_an_agent_that_joins_alone_is_unknown_to_the_other_hosts(mesosctl, hosts, installed, line, is_warned):
+    for name in installed:
+        service = "mesos-agent" if name == "a1" else "mesos-master"
+        hosts[name].facts = dataclasses.replace(hosts[name].facts, enabled=frozenset({service}))
+    assert ("mesosctl bootstrap --limit prepare" in mesosctl(line).err) is is_warned
+
+
 def test_servers_outside_of_the_limit_are_surveyed_but_not_locked(mesosctl, hosts):
     hosts["m1"].lock = "other"
     mesosctl("bootstrap -y --limit a1")
