@@ -172,7 +172,7 @@ def marathon(cluster: Cluster) -> MarathonClient:
 def tasks(hosts: Hosts) -> dict[str, int]:
     """The ports of the app's running tasks, by id."""
     try:
-        found = marathon(load_inventory(hosts.inventory)).app("/web")
+        found = marathon(load_inventory(hosts.inventory)).app("/web").document
     except MesosctlError:
         return {}
     return {each["id"]: each["ports"][0] for each in found["tasks"] if each["state"] == "TASK_RUNNING"}
