@@ -78,10 +78,15 @@ class Desk:
         return dict(line.split(" ", 1) for line in lines)
 
 
-@pytest.fixture
-def desk(make_lab: LabFactory, tmp_path: Path) -> Iterator[Desk]:
+@pytest.fixture(scope="module")
+def engine_socket(make_lab: LabFactory) -> str | None:
     """Vagrant talks to the engine that the labs are on, which has the image of their hosts. A lab keeps it running."""
-    made = Desk(tmp_path, make_lab("vagrant", 1, ImageKind.BAKED).docker.socket)
+    return make_lab("vagrant", 1, ImageKind.BAKED).docker.socket
+
+
+@pytest.fixture
+def desk(engine_socket: str | None, tmp_path: Path) -> Iterator[Desk]:
+    made = Desk(tmp_path, engine_socket)
     try:
         yield made
     finally:
