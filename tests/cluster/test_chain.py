@@ -171,7 +171,11 @@ def test_four_lines_and_three_commands_make_a_cluster(hosts: Lab, proxies: list[
 
 @pytest.mark.slow
 @pytest.mark.parametrize("hosts", [ImageKind.BAKED], indirect=True)
-def test_the_same_file_works_through_ansible(hosts: Lab, proxies: list[LabProxy], desk: Desk) -> None:
+def test_the_same_file_works_through_ansible(
+    hosts: Lab, proxies: list[LabProxy], desk: Desk, tmp_path_factory: pytest.TempPathFactory
+) -> None:
+    # Below the desk's home, the path of a socket would be too long.
+    desk.environment = {**desk.environment, "ANSIBLE_SSH_CONTROL_PATH_DIR": str(tmp_path_factory.mktemp("ssh"))}
     inventory = desk.folder / "inventory.yaml"
     inventory.write_text(readme_inventory(addresses(hosts), proxies[0].url))
     play = f"cd {ROOT / 'roles'} && MESOSCTL_INVENTORY={inventory} ansible-playbook site.yml </dev/null | cat"
