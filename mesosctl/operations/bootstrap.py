@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from mesosctl.model import Host, Role
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import agent_logins, hooks, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, Precondition, planned
 from mesosctl.operations.context import Context, expect
@@ -15,7 +16,7 @@ from mesosctl.operations.refusals import refuse
 from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
-from mesosctl.tasks.common import is_address
+from mesosctl.tasks.common import agent_hostname, is_address
 from mesosctl.text import host_list
 
 
@@ -93,12 +94,18 @@ def _warn_of_unknown_names(context: Context) -> None:
     selected = facts.keys() & {host.name for host in context.limit.hosts}
     is_joining = any(facts[name].enabled for name in facts.keys() - selected)
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in selected)
-    new = [host.name for host in agents if not facts[host.name].enabled and not is_address(host.name)]
+    new = [host.name for host in agents if _takes_its_name(cluster, host, facts[host.name])]
     if cluster.hosts_file and is_joining and new:
         context.events.warn(
             f"warning: the hosts outside --limit do not get {host_list(new, 60)} in /etc/hosts. Health checks, the "
             "ingress and VIPs may not reach tasks there until you run: mesosctl bootstrap --limit prepare"
         )
+
+
+def _takes_its_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Whether its agent is new, or a copy of another that is still configured with that one's name."""
+    configured = facts.mesos.agent.flags.get("hostname") if facts.mesos.agent else None
+    return agent_hostname(cluster, host) == host.name != configured and not is_address(host.name)
 
 
 def _installs(context: Context) -> bool:

@@ -13,7 +13,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.engine.limit import parse
 from mesosctl.engine.lock import LocalLock
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.facts.mesos import MesosFacts
+from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import replace, secure, workflow
@@ -191,18 +191,23 @@ def test_the_facts_are_gathered_again_after_a_question(mesosctl, hosts, monkeypa
 
 
 @pytest.mark.parametrize(
-    ("installed", "line", "is_warned"),
+    ("masters_run", "configured_as", "line", "is_warned"),
     [
-        (["m1"], "bootstrap -y --limit a1", True),
-        (["m1"], "bootstrap -y", False),
-        (["m1", "a1"], "bootstrap -y --limit a1", False),
-        ([], "bootstrap -y --limit a1", False),
+        (True, None, "bootstrap -y --limit a1", True),
+        (True, "another", "bootstrap -y --limit a1", True),
+        (True, "a1", "bootstrap -y --limit a1", False),
+        (True, None, "bootstrap -y", False),
+        (False, None, "bootstrap -y --limit a1", False),
     ],
 )
-def test_an_agent_that_joins_alone_is_unknown_to_the_other_hosts(mesosctl, hosts, installed, line, is_warned):
-    for name in installed:
-        service = "mesos-agent" if name == "a1" else "mesos-master"
-        hosts[name].facts = dataclasses.replace(hosts[name].facts, enabled=frozenset({service}))
+def test_an_agent_that_joins_alone_is_unknown_to_the_others(
+    mesosctl, hosts, masters_run, configured_as, line, is_warned
+):
+    if masters_run:
+        hosts["m1"].facts = dataclasses.replace(hosts["m1"].facts, enabled=frozenset({"mesos-master"}))
+    if configured_as:
+        mesos = dataclasses.replace(hosts["a1"].facts.mesos, agent=Configured(flags={"hostname": configured_as}))
+        hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=mesos)
     assert ("mesosctl bootstrap --limit prepare" in mesosctl(line).err) is is_warned
 
 
