@@ -105,7 +105,8 @@ def _warn_of_unknown_names(context: Context) -> None:
 def _takes_its_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Whether its agent is new, or a copy of another that is still configured with that one's name."""
     configured = facts.mesos.agent.flags.get("hostname") if facts.mesos.agent else None
-    return agent_hostname(cluster, host) == host.name != configured and not is_address(host.name)
+    needs_resolving = agent_hostname(cluster, host) == host.name and not is_address(host.name)
+    return needs_resolving and configured != host.name
 
 
 def _installs(context: Context) -> bool:
