@@ -125,6 +125,11 @@ class MesosFacts:
     def volumes(self) -> int:
         return len(self.volume_paths)
 
+    @property
+    def agent_hostname(self) -> str | None:
+        """The name with which the host's agent is configured, if it has an agent with a name."""
+        return self.agent.flags.get("hostname") if self.agent else None
+
 
 def variables(cluster: Cluster, host: Host) -> dict[str, str]:
     """The shell variables that `facts/mesos.sh` reads."""

@@ -40,8 +40,7 @@ def masters_to_tell(context: Context) -> list[Host]:
 
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """A copy of another host has that one's credential, and is configured with that one's name."""
-    hostname = facts.mesos.agent.flags.get("hostname") if facts.mesos.agent else None
-    return facts.mesos.logins.uses_own and hostname in (None, agent_hostname(cluster, host))
+    return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
 
 
 def dropped_agents(context: Context) -> list[str]:

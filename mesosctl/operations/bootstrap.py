@@ -94,7 +94,7 @@ def _warn_of_unknown_names(context: Context) -> None:
     selected = facts.keys() & {host.name for host in context.limit.hosts}
     is_joining = any(facts[name].enabled for name in facts.keys() - selected)
     agents = (host for host in cluster.with_role(Role.AGENT) if host.name in selected)
-    new = [host.name for host in agents if _takes_its_name(cluster, host, facts[host.name])]
+    new = [host.name for host in agents if _registers_under_a_new_name(cluster, host, facts[host.name])]
     if cluster.hosts_file and is_joining and new:
         context.events.warn(
             f"warning: the hosts outside --limit do not get {host_list(new, 60)} in /etc/hosts. Health checks, the "
@@ -102,11 +102,10 @@ def _warn_of_unknown_names(context: Context) -> None:
         )
 
 
-def _takes_its_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
+def _registers_under_a_new_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """Whether its agent is new, or a copy of another that is still configured with that one's name."""
-    configured = facts.mesos.agent.flags.get("hostname") if facts.mesos.agent else None
     needs_resolving = agent_hostname(cluster, host) == host.name and not is_address(host.name)
-    return needs_resolving and configured != host.name
+    return needs_resolving and facts.mesos.agent_hostname != host.name
 
 
 def _installs(context: Context) -> bool:

@@ -74,14 +74,14 @@ def main(daemon: Daemon[F]) -> None:
 async def _run(daemon: Daemon[F], flags: F) -> None:
     """Once the program has closed its files and connections, callbacks that are still due may fail on them."""
 
-    def dropped(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
+    def log_dropped_work(loop: asyncio.AbstractEventLoop, context: dict[str, Any]) -> None:
         reason = context.get("exception") or context["message"]
         logging.getLogger(daemon.name).warning("Unfinished work was dropped while stopping: %r", reason)
 
     try:
         await daemon.run(flags)
     finally:
-        asyncio.get_running_loop().set_exception_handler(dropped)
+        asyncio.get_running_loop().set_exception_handler(log_dropped_work)
 
 
 def log_file(program: str, log_dir: str) -> str:

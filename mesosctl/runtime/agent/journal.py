@@ -120,7 +120,7 @@ class Journal:
     def close(self) -> None:
         """Make the rest durable. Effects that still wait never happen.
 
-        Containers go on ending until the process exits. Those changes are dropped: the next agent notices them itself.
+        Containers may still end before the process exits. Those changes are dropped, and the next agent notices them.
         """
         self._is_closed = True
         changes, self._changes = self._changes, []
