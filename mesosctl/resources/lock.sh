@@ -119,7 +119,20 @@ leave() {
 }
 
 # drop_lock RUN: removes the lock if that run has it.
-drop_lock() { if read_lock && [ "$_run" = "$1" ]; then rm -f $L.step $L.over $L; fi; }
+drop_lock() {
+	read_lock && [ "$_run" = "$1" ] || return 0
+	drop_empty_state
+	rm -f $L.step $L.over $L
+}
+
+# drop_empty_state: a run makes S when it locks a new host. If it was refused or declined, it must leave nothing behind.
+drop_empty_state() {
+	[ ! -e $S/manifest ] || return 0
+	for _entry in $S/* $S/*/*; do
+		[ ! -e "$_entry" ] || [ -d "$_entry" ] || return 0
+	done
+	rmdir $S/original $S/dirty $S/upload $S 2>/dev/null || :
+}
 
 # unlock RUN: releases the lock of that run. If a program of it is still at work, that one will, and is reported.
 unlock() {

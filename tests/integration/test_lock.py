@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.resources.program import APPLY, Lock, compile_program
+from mesosctl.resources.program import APPLY, STATE_DIR, Lock, compile_program
 from mesosctl.resources.types import Command
 from tests import processes
 from tests.bench.targets import ROOT, Target, Targets, inventory, is_possible
@@ -209,3 +209,13 @@ def test_a_lock_that_was_taken_away_is_not_taken_again(site: Site) -> None:
     assert "N cause lock-lost" in site.sh(program(f"touch {ROOT}/done", held=True))
     assert not site.has("done")
     assert not site.is_locked()
+
+
+def test_a_run_that_changes_nothing_leaves_nothing_on_a_new_host(site: Site) -> None:
+    site.host.path(ROOT / "done").touch()
+    ended(site.operation("false"), 0)
+    assert list(site.host.path(Path(STATE_DIR)).iterdir()) == []  # a mount point here, so it stays itself
+
+    site.host.path(ROOT / "done").unlink()
+    ended(site.operation(f"touch {ROOT}/done"), 0)
+    assert "the step" in site.host.path(Path(STATE_DIR, "changes")).read_text()
