@@ -1,0 +1,32 @@
+"""`rollback` names the apps, pods and jobs that use a field which the last release does not have."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.operations.upgrade.new_fields import casualties
+from mesosctl.operations.upgrade.steps import FEATURES
+from tests.unit.compatibility.test_stored_names import outline
+
+RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
+DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
+
+USERS = {
+    "marathon:app:.versionInfo?.hashedName?": Listing(apps=[{"id": "/" + "a" * 70}]),
+    "marathon:app:.versionInfo?.neverRoot?": Listing(apps=[{"id": "/a", "versionInfo": {"neverRoot": True}}]),
+}
+"""For each field that is new, something that uses it."""
+
+
+def test_every_new_field_has_a_user_here() -> None:
+    fields = {line.split()[0] for line in outline() if line.startswith(DEFINITIONS)}
+    new = fields - set(RELEASED.read_text().split())
+    assert new == USERS.keys(), "add a new field to mesosctl/operations/upgrade/new_fields.py, and to USERS"
+
+
+@pytest.mark.parametrize("field", USERS)
+def test_a_rollback_names_who_uses_a_new_field(field: str) -> None:
+    assert casualties(USERS[field], lacks=FEATURES, keeps_names=True)
