@@ -20,11 +20,13 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters
 from mesosctl.inspection.disasters import Disaster
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.polling import wait_until
 from mesosctl.report import HostFailure
 from mesosctl.resources.program import without_comments
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons
+from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.tasks.mesos import interpreter
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
@@ -163,6 +165,16 @@ def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:
     if not run.facts:
         run.gather()
     return replace(status, disasters=disasters.diagnose(run.cluster, run.facts, run.report.failures))
+
+
+def once_settled(look: Callable[[], ClusterStatus]) -> ClusterStatus:
+    """The status after a start, once waiting cannot improve it. A new leader of Marathon subscribes a moment late."""
+
+    def status_if_settled() -> ClusterStatus | None:
+        status = look()
+        return status if status.disasters or not status.trouble else None
+
+    return wait_until(status_if_settled, timeout=READY_TIMEOUT, interval=1) or look()
 
 
 def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) -> HostStatus:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import secrets
-import time
 from pathlib import Path
 
 import click
@@ -21,10 +20,10 @@ from mesosctl.cli.output import status_table
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.logs import service_named
+from mesosctl.inspection.status import once_settled
 from mesosctl.operations import services
 from mesosctl.operations.base import Impact, StepsOperation
 from mesosctl.operations.preconditions import no_disaster
-from mesosctl.tasks.marathon.service import READY_TIMEOUT
 from mesosctl.text import host_list
 
 
@@ -46,11 +45,7 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     code = session.apply(operation, yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
-    status = session.status()
-    patience = time.monotonic() + READY_TIMEOUT
-    while status.trouble and not status.disasters and time.monotonic() < patience:
-        time.sleep(1)  # a new leader of Marathon subscribes a moment later
-        status = session.status()
+    status = once_settled(session.status)
     if not options.for_programs:
         status_table.show(session.cluster, status)
     return ExitCode.OK if status.green else ExitCode.FAILED
