@@ -58,35 +58,41 @@ def _time_sync(view: HostView) -> Iterator[CheckResult]:
 
 
 def _names(view: HostView) -> Iterator[CheckResult]:
+    results = [*_wrong_names(view), *_unknown_names(view)]
+    yield from results or [view.ok("names", f"all {len(view.facts.names)} names resolve")]
+
+
+def _wrong_names(view: HostView) -> Iterator[CheckResult]:
+    """Names that resolve to another address than the inventory's."""
     resolved = view.facts.names
-    unknown = [name for name, addresses in resolved.items() if not addresses]
-    wrong = [
-        host
-        for host in (view.cluster.host(name) for name, addresses in resolved.items() if addresses)
-        if host is not view.host and is_address(host.address) and host.address != resolved[host.name][0]
-    ]
-    written = view.cluster.hosts_file
-    rewritten = written and view.facts.cloud_init_hosts
-    if wrong:
-        told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
-        by_hand = "remove the earlier line in /etc/hosts, or correct the DNS entry"
-        known = all(host.address in resolved[host.name] for host in wrong)
-        fix = "mesosctl check --fix adds the cluster's names to /etc/hosts; " if written and not known else ""
-        yield view.warning("names", _several(told), fix + by_hand)
-    if unknown and not written:
+    others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
+    wrong = [host for host in others if is_address(host.address) and host.address != resolved[host.name][0]]
+    if not wrong:
+        return
+    told = [f"{host.name} is {resolved[host.name][0]} here, {host.address} in the inventory" for host in wrong]
+    fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
+    has_right_lines = all(host.address in resolved[host.name] for host in wrong)
+    if view.cluster.hosts_file and not has_right_lines:
+        fix = f"mesosctl check --fix adds the cluster's names to /etc/hosts; {fix}"
+    yield view.warning("names", _several(told), fix)
+
+
+def _unknown_names(view: HostView) -> Iterator[CheckResult]:
+    """Names that do not resolve, or will not after the next boot."""
+    unknown = [name for name, addresses in view.facts.names.items() if not addresses]
+    is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
+    if unknown and not view.cluster.hosts_file:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
     elif lost := [name for name in unknown if _is_installed(view, name)]:
-        fix = "mesosctl check --fix writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if rewritten else "")
+        fix = "mesosctl check --fix writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
         verb = "resolves" if len(lost) == 1 else "resolve"
         yield view.error("names", f"{_several(lost)} no longer {verb}", fix)
-    elif rewritten:
+    elif is_rewritten:
         yield view.warning(
             "names", "cloud-init rewrites /etc/hosts at every boot, without the cluster's names", CLOUD_INIT
         )
     elif unknown:
         yield view.ok("names", f"{len(unknown)} names do not resolve yet; bootstrap will add them to /etc/hosts")
-    elif not wrong:
-        yield view.ok("names", f"all {len(resolved)} names resolve")
 
 
 def _is_installed(view: HostView, name: str) -> bool:

@@ -83,20 +83,7 @@ def names(text: str, version: str) -> bool:
 def refuse(packages: Versions, asked: Mapping[str, str]) -> None:
     """Raise RefusedError if a version cannot be had, or not without changing other packages."""
     for part, version in asked.items():
-        by_host = {
-            name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
-        }
-        if (part, version) == (ZOOKEEPER, PINNED_VERSION) and not any(by_host.values()):
-            continue  # systems without a package get that release anyway
-        lacking = [
-            name for name, versions in by_host.items() if versions and not any(package.wanted for package in versions)
-        ]
-        if lacking or not any(by_host.values()):
-            offered = [offer for versions in by_host.values() for package in versions for offer in package.offered]
-            raise RefusedError(
-                f"the package sources{' of ' if lacking else ''}{host_list(lacking, 60)} have no {part} {version}",
-                fix=f"they have {', '.join(dict.fromkeys(offered)) or 'none'}",
-            )
+        _refuse_unless_offered(packages, part, version)
     for name, host in packages.items():
         if host.besides:
             what = ", ".join(f"{package.name} {package.wanted}" for package in host.changes)
@@ -121,6 +108,23 @@ def notes(packages: Versions) -> dict[str, list[str]]:
         for note in told:
             grouped.setdefault(note, []).append(name)
     return grouped
+
+
+def _refuse_unless_offered(packages: Versions, part: str, version: str) -> None:
+    of_part = {
+        name: [package for package in host.versions if _part(package) == part] for name, host in packages.items()
+    }
+    by_host = {name: versions for name, versions in of_part.items() if versions}
+    if not by_host and (part, version) == (ZOOKEEPER, PINNED_VERSION):
+        return  # systems without a package get that release anyway
+    lacking = [name for name, versions in by_host.items() if not any(package.wanted for package in versions)]
+    if by_host and not lacking:
+        return
+    sources = f"the package sources of {host_list(lacking, 60)}" if lacking else "the package sources"
+    offered = [offer for versions in by_host.values() for package in versions for offer in package.offered]
+    raise RefusedError(
+        f"{sources} have no {part} {version}", fix=f"they have {', '.join(dict.fromkeys(offered)) or 'none'}"
+    )
 
 
 def _part(package: PackageVersion) -> str:

@@ -8,7 +8,7 @@ order. OS packages change on a host right before the service that runs from them
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -19,6 +19,7 @@ from mesosctl.engine.scripts import script
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
@@ -270,20 +271,11 @@ def former(run: Run) -> Former:
         {"release": CURRENT, "former_release": FORMER_LINK, "zookeeper": zookeeper_package.HOME, "features": features},
     )
     answers = ask(run, "former version", lambda host: head)
-    reasons: list[str] = []
-    for name, answer in answers.items():
-        reasons += [f"{name}: the previous release is no longer in {path}" for path in answer.all("missing")]
-        reasons += [
-            f"{name}: {path} now has different data directories, servers or quorum" for path in answer.all("moved")
-        ]
-        reasons += [f"{name}: {path} now has different TLS settings or authorities" for path in answer.all("secured")]
-        if answer.all("grown"):
-            reasons.append(f"{name}: its agent now has other resources, disks, attributes or a zone")
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
         packages=look(run, {name: dict(answer.pairs("package")) for name, answer in answers.items()}),
-        obstacles=reasons,
+        obstacles=[f"{name}: {reason}" for name, answer in answers.items() for reason in _obstacles(answer)],
         complete=[name for name, answer in answers.items() if answer.all("complete")],
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
         lacks={feature for answer in answers.values() for feature in answer.all("lacks")},
@@ -295,6 +287,18 @@ def former(run: Run) -> Former:
             and run.cluster.host(name).has(Role.AGENT)
         ],
     )
+
+
+def _obstacles(answer: PrintedValues) -> Iterator[str]:
+    """Why a host cannot return to the version that it has kept."""
+    for path in answer.all("missing"):
+        yield f"the previous release is no longer in {path}"
+    for path in answer.all("moved"):
+        yield f"{path} now has different data directories, servers or quorum"
+    for path in answer.all("secured"):
+        yield f"{path} now has different TLS settings or authorities"
+    if answer.all("grown"):
+        yield "its agent now has other resources, disks, attributes or a zone"
 
 
 def mark_complete(run: Run, *, implicit: bool) -> None:
