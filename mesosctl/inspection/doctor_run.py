@@ -54,6 +54,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     may_probe = probe and not own_faults and not status.disasters
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
+    causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
     causes += ways.causes(troubled_apps={app.id for app in status.troubled})

@@ -21,6 +21,7 @@ from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos.master import Masters, MasterState
+from mesosctl.tasks.ports import calls
 from mesosctl.tasks.refusal import SHOWN
 
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
@@ -153,6 +154,21 @@ def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Cause]:
             what = "a firewall blocks the tasks' ports"
             fix = "open the agent's port range (by default 31000-32000) for Marathon's hosts, which check the tasks"
         yield Cause(verdict, what, hosts, "\n".join(f"{probe.host}: {probe.message}" for probe in alike[:SHOWN]), fix)
+
+
+def repeats_probes(cause: Cause, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
+    """Whether its hosts only miss the tasks' ports that the probes found blocked. Those name the host to repair."""
+    if cause.id != "node-ports":
+        return False
+    blocked = {probe.host for probe in probes if probe.verdict is ProbeVerdict.PORT}
+    for name in cause.hosts:
+        for other, port in calls(cluster, cluster.host(name)):
+            outcome = facts[name].port_probes.get((other.address, port.number), "open")
+            # Nothing has to listen on the first port of a range, so a refusal there is no fault.
+            is_explained = bool(port.last) and (other.name in blocked or outcome == "refused")
+            if outcome != "open" and not is_explained:
+                return False
+    return bool(blocked)
 
 
 def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:

@@ -21,7 +21,7 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import diagnose
+from mesosctl.inspection.doctor import Cause, diagnose
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.expiry import Expiry
@@ -123,6 +123,24 @@ def test_probes_that_fail_alike_are_one_cause():
     verdicts = (ProbeVerdict.PASSED, ProbeVerdict.PORT, ProbeVerdict.NOT_PROBED, ProbeVerdict.PORT)
     (cause,) = work_causes.of_probes(AgentProbe(f"a{number}", verdict) for number, verdict in enumerate(verdicts))
     assert (cause.id, cause.hosts) == ("port-blocked", ("a1", "a3"))
+
+
+@pytest.mark.parametrize(
+    ("knocks", "verdict", "is_repeated"),
+    [
+        ({31000: "silent", 5051: "open"}, ProbeVerdict.PORT, True),
+        ({31000: "silent", 5051: "silent"}, ProbeVerdict.PORT, False),
+        ({31000: "silent", 5051: "refused"}, ProbeVerdict.PORT, False),
+        ({31000: "silent", 5051: "open"}, ProbeVerdict.NOT_PROBED, False),
+    ],
+)
+def test_a_firewall_before_the_tasks_is_one_cause(knocks, verdict, is_repeated):
+    server = replace(SERVER, roles=frozenset({Role.MASTER, Role.MARATHON}))
+    port_probes = {(AGENT.address, port): outcome for port, outcome in knocks.items()}
+    facts = {server.name: replace(assumed("debian"), port_probes=port_probes)}
+    cause = Cause("node-ports", "blocked connections", (server.name,), "", "")
+    cluster = replace(CLUSTER, hosts=(server, AGENT))
+    assert work_causes.repeats_probes(cause, cluster, facts, [AgentProbe(AGENT.name, verdict)]) is is_repeated
 
 
 def test_an_agent_with_a_volume_that_is_set_aside_is_not_green():
