@@ -117,6 +117,9 @@ class ExportVolume(Operation[ExportPlan, Transferred]):
         volume = volume or self.choice.among(users.volumes())
         if volume is None:
             require_reports(users.holdings)
+            if spare := self.choice.among(users.spares()):
+                what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
+                raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
             raise RefusedError(f"no agent has a volume of {self.choice.owner}", fix="mesosctl volume list shows them")
         return volume
 

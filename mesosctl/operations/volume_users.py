@@ -37,9 +37,13 @@ class VolumeUsers:
 
     def volumes(self) -> list[StoredVolume]:
         """The live volumes, without the other ends of moves: those are incomplete, or out of date."""
-        spares = {volume.id for resident in self.residents if resident.spare for volume in resident.spare.volumes}
-        live = (volume for agent in self.holdings for volume in agent.volumes)
-        return [volume for volume in live if volume.id not in spares]
+        spares = self.spares()
+        return [volume for agent in self.holdings for volume in agent.volumes if volume not in spares]
+
+    def spares(self) -> list[StoredVolume]:
+        """The ends of moves that their instances do not use."""
+        ids = {volume.id for resident in self.residents if resident.spare for volume in resident.spare.volumes}
+        return [volume for agent in self.holdings for volume in agent.volumes if volume.id in ids]
 
     def instance_to_stop(self, volume: StoredVolume, *, otherwise: str = "") -> Resident | None:
         """The instance that has this volume; None if nothing uses it and Marathon knows of none.

@@ -34,7 +34,7 @@ from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import absolute
-from mesosctl.inspection.apps.volumes import volumes_of
+from mesosctl.inspection.apps.volumes import Spare, spares_among, volumes_of
 from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
 from mesosctl.text import duration, plural
 
@@ -63,10 +63,14 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     """List the live and trashed volumes of all apps and pods, or of APP."""
     session = host_session(connection, RunOptions(limit=limit), needs_ssh=False)
     holdings = volumes_of(connection, session.limit.hosts, app)
-    outcome.note(cluster=session.cluster.name, **holdings_document(holdings))
+    spares = spares_among(connection, holdings)
+    outcome.note(cluster=session.cluster.name, **holdings_document(holdings), spares=list(spares))
     volumes = [volume for agent in holdings for volume in (*agent.volumes, *agent.trash)]
     if volumes:
-        table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *map(_row, volumes)])
+        rows = [_row(volume, spares.get(volume.id)) for volume in volumes]
+        table([("HOST", "APP", "VOLUME", "STATE", "ID", "USED", "SIZE", "AGE", "PATH"), *rows])
+    if spares:
+        click.echo("A move is not finished. If its `remove` or `replace` has ended, run that again", err=True)
     if any(volume.is_over_size for volume in volumes):
         click.echo("! larger than its size, which is not a limit: it uses disk that other apps may reserve", err=True)
     require_reports(holdings)
@@ -75,10 +79,12 @@ def list_(app: str | None, limit: tuple[str, ...], connection: ClusterConnection
     return ExitCode.OK
 
 
-def _row(volume: StoredVolume) -> tuple[str, ...]:
+def _row(volume: StoredVolume, spare: Spare | None) -> tuple[str, ...]:
     now = time.time()
     if volume.expires:
         state = f"{'waiting for its app' if volume.claim else 'trashed'}, {duration(volume.expires - now)} left"
+    elif spare:
+        state = spare
     else:
         state = "in use" if volume.used_by else "live"
     names = (volume.host, volume.app or "-", volume.container_path or "-")

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
-from mesosctl.marathon_model.answers.residents import Resident, SiteVolume, VolumeSite
+from mesosctl.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.operations.test_runner import hosts, master, mesosctl  # noqa: F401
 from tests.unit.operations.test_volume_commands import agents, live, report, trashed  # noqa: F401
@@ -76,6 +76,20 @@ def test_the_other_end_of_a_move_is_never_exported(mesosctl, agents, marathon): 
     report(agents, live(number=2), IN_USE)
     marathon.append(instance(IN_USE, spare=site(live(number=2))))
     assert json.loads(mesosctl("volume export db db.tar -n -o json", 2).out)["volumes"][0]["id"] == IN_USE.id
+    assert "is not the valid one" in mesosctl(f"volume export {live(number=2).id} db.tar -n", 4).err
+
+
+@pytest.mark.parametrize(
+    ("stage", "state"), [(MoveStage.RESERVED, "incomplete copy"), (MoveStage.SWITCHED, "outdated original")]
+)
+def test_the_list_says_which_end_of_a_move_does_not_count(mesosctl, agents, marathon, stage, state):  # noqa: F811
+    valid, spare = live(), live(number=2)
+    report(agents, valid, spare)
+    marathon.append(instance(valid, move=stage, spare=site(spare)))
+    done = mesosctl("volume list")
+    assert [state in row for row in done.out.splitlines()] == [False, False, True]
+    assert "A move is not finished" in done.err
+    assert json.loads(mesosctl("volume list -o json").out)["spares"] == [spare.id]
 
 
 def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mesosctl, agents, marathon):  # noqa: F811
