@@ -106,6 +106,8 @@ def show_departure(plan: Departure, session: Session) -> None:
     _show_workloads(plan)
     if host.has(Role.ZOOKEEPER):
         click.echo(f"  ZooKeeper: {name} will leave; the members will be {', '.join(plan.zookeeper_members)}")
+        if len(plan.zookeeper_members) == 2:
+            click.echo("    two servers lose their quorum if either fails; add a third soon")
     if host.has(Role.INGRESS):
         click.echo(f"  {name} will no longer serve apps: take {host.address} out of their DNS records first")
     if plan.force:
