@@ -336,6 +336,8 @@ class MarathonClient:
                 raise problem
             return answer
         assert failed is not None
+        if isinstance(failed, TransportError) and failed.cause == "refused" and len(self._servers) > 1:
+            failed.fix = "no other Marathon responds either; `mesosctl status` shows what is running"
         raise failed
 
 

@@ -130,8 +130,8 @@ def literal(
     return Secret(LITERAL, value)
 
 
-def secret(reference: str) -> Secret:
-    """Resolve a reference from a command line. Raises UsageError."""
+def secret(reference: str, *, option: str | None = None) -> Secret:
+    """Resolve a reference from an `option` of the command line. Raises UsageError."""
     scheme, _, rest = reference.partition(":")
     if scheme == "env" and rest:
         value = os.environ.get(rest)
@@ -143,7 +143,7 @@ def secret(reference: str) -> Secret:
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
             raise UsageError(f"the secret {reference} cannot be read: {reason}") from None
     else:
-        raise UsageError(f"write a secret as a reference: {SecretKind.expected}")
+        raise UsageError(f"write a secret as a reference: {SecretKind.expected}", where=option)
     if not value or not _one_line(value):
         raise UsageError(f"the secret {reference} is empty, or more than one line of text")
     return Secret(reference, value)

@@ -156,7 +156,7 @@ def _passphrase(reference: str | None, *, twice: bool) -> Secret:
     if reference:
         from mesosctl.settings.references import secret
 
-        return secret(reference)
+        return secret(reference, option="--passphrase")
     if not sys.stdin.isatty():
         raise UsageError(
             "cannot prompt for the passphrase: standard input is not a terminal",

@@ -141,7 +141,7 @@ def will(dry_run: bool) -> str:
 def _show_losses(losses: DestructionLosses) -> None:
     if losses.holdings is None:
         for id in losses.with_volumes:
-            say(f"  {id}: its persistent volumes will be destroyed; pass -i FILE to list them")
+            say(f"  {id}: its persistent volumes will be destroyed; listing them needs an inventory (-i FILE)")
         return
     tasks = (task for agent in losses.holdings for task in agent.tasks)
     for line in (*task_lines(tasks), *release_lines(losses.holdings)):

@@ -106,7 +106,7 @@ class ClusterConnection(ClusterApis):
         elif find_marathon(None):
             fix = "unset MESOSCTL_MARATHON, and pass -i FILE"
         else:
-            fix = "pass -i FILE; the cluster of `mesosctl dev` has none"
+            fix = "this command does not work with the cluster of `mesosctl dev`; for another, pass -i FILE"
         raise UsageError("an inventory is needed", fix=fix)
 
     def cluster_without_ssh(self) -> Cluster:

@@ -57,6 +57,7 @@ def test_nothing_heavy_is_imported() -> None:
     [
         (["list"], ExitCode.USAGE, "--marathon"),
         (["list", "-m", "http://127.0.0.1:1"], ExitCode.FAILED, "nothing is listening on this port"),
+        (["list", "-m", "http://127.0.0.1:1,http://127.0.0.2:1"], ExitCode.FAILED, "no other Marathon responds"),
         (["list", "-m", "http://ops:secret@127.0.0.1:1"], ExitCode.USAGE, "--user"),
         (["list", "-m", "http://127.0.0.1:1", "--user", "ops:secret"], ExitCode.USAGE, "env:NAME or file:PATH"),
         (["list", "-m", "http://127.0.0.1:1", "--user", "ops"], ExitCode.USAGE, "ops:env:VARIABLE"),
