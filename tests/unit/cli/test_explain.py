@@ -43,3 +43,8 @@ def test_without_an_id_all_are_listed():
 def test_a_mistyped_id_gets_a_suggestion():
     with pytest.raises(UsageError, match="did you mean zookeeper-data"):
         explain("zookeper-data")
+
+
+def test_no_explanation_only_points_to_a_row_or_a_link_that_the_reader_cannot_see():
+    texts = [text for row in explanations() for text in row.fields.values()]
+    assert [text for text in texts if text.startswith(("The same.", "As above", "See "))] == []
