@@ -296,7 +296,7 @@ def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     if plan.lost:
         yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
     running = plural(trees.tasks(data).total(), "running task")
-    yield f"{running}; any that are still running on this cluster's agents will be kept"
+    yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
     yield from loss_lines(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")
