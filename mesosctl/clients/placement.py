@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
+from mesosctl.clients.answers import Spec
 from mesosctl.clients.master import Agent
 from mesosctl.clients.workloads import Workload
 from mesosctl.marathon_model import Constraint, allows
@@ -21,18 +22,37 @@ def allowed_agents(
     allowed, rules = candidates, []
     for constraint in workload.constraints:
         values = [agent.value_of(constraint.fieldName) for agent in placed]
-        left = [agent for agent in allowed if _allows(constraint, agent, values)]
+        left = [agent for agent in allowed if _allows(constraint, agent.value_of(constraint.fieldName), values)]
         if len(left) < len(allowed):
             rules.append(" ".join(filter(None, (constraint.fieldName, constraint.operator, constraint.value))))
         allowed = left
     return allowed, rules
 
 
-def _allows(constraint: Constraint, agent: Agent, values: Sequence[str | None]) -> bool:
+def _allows(constraint: Constraint, here: str | None, values: Sequence[str | None]) -> bool:
     try:
-        return allows(constraint, agent.value_of(constraint.fieldName), values)
+        return allows(constraint, here, values)
     except (re.error, ValueError):
         return True  # Apache's Marathon accepts Java's regular expressions; waiting is safer than killing
+
+
+def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
+    """The agents among these that the constraints on the hostname leave for a first instance."""
+    constraints = list(constraints_on_hostname(definition))
+    return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
+
+
+def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
+    """Apps, pods and jobs each have their own form."""
+    placement = (definition.get("scheduling") or {}).get("placement") or {}
+    of_pod = placement.get("constraints") or ()
+    of_job = definition.get("placement", {}).get("constraints", ())
+    written = (
+        *(definition.get("constraints") or ()),
+        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
+        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
+    )
+    return (Constraint(*words) for words in written if words[0] in ("hostname", "@hostname"))
 
 
 def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:

@@ -25,6 +25,11 @@ from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
 
 
+def id_prefix(app: str) -> str:
+    """How the persistence ids of an app or a pod begin. Marathon's are `APP#NAME#UUID`."""
+    return f"{app.strip('/').replace('/', '_')}#"
+
+
 @dataclass(frozen=True, slots=True)
 class StoredVolume(Volume):
     """A live volume, or a destroyed one in the trash. Times are in seconds since the epoch; None means unknown."""

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients.marathon import absolute
-from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Operation, Outcome, Plan
@@ -85,9 +85,9 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return entries[0]
 
     def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings], constraint: str) -> VolumeRestoration:
-        """Marathon's persistence ids are `APP#NAME#UUID`. Of another framework, the same id is expected again."""
+        """Marathon gives each volume a new id. Of another framework, the same id is expected again."""
         if entry.app and app and "#" not in app:
-            claim = f"{app.strip('/').replace('/', '_')}#{volume_name(entry)}#"
+            claim = f"{id_prefix(app)}{volume_name(entry)}#"
         elif self.to:
             raise RefusedError(
                 f"no agent has a volume of {self.to}", fix="mesosctl volume list -o json shows their ids"
@@ -121,7 +121,8 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
             place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
             raise RefusedError(
                 f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
-                fix="add --next, so that its next volume there gets them. To move the app there, destroy it, and\n"
+                fix=f"copy them: `mesosctl volume export {entry.entry} FILE`, then `mesosctl volume import`.\n"
+                "  Or add --next, so that its next volume there gets them. To move the app there, destroy it, and\n"
                 f"  run it again with {_constraint(cluster, entry)}",
             )
         return nearby[0]

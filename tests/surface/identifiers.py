@@ -36,6 +36,7 @@ VARIABLES = {
         "CLUSTER_SECRETS",
         "HOST_AUTHORITY",
         "OTHER_AUTHORITY",
+        "WAITING_DATA",
     ),
     "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "LOGIN_LOST", "NO_SPACE", "EXIT_STATUS"),
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),

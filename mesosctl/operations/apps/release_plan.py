@@ -18,8 +18,10 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import old_values
 from mesosctl.marathon_model import absolute, parent
 from mesosctl.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
+from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
 from mesosctl.operations.apps.secret_undo import SecretUndo
+from mesosctl.operations.apps.trashed_data import TrashedData
 
 _KINDS = {"app": "an app", "pod": "a pod", "group": "a group"}
 
@@ -115,6 +117,11 @@ def completed(
     plan = replace(plan, verdict=_as_sent(plan.verdict, plan.of_kind(ChangeKind.NONE)))
     if plan.refusal:
         return replace(plan, warnings=tree.warnings)
+    trashed = TrashedData.ask(connection, plan.of_kind(ChangeKind.CREATE))
+    verdict = structs.replace(plan.verdict, mistakes=(*plan.verdict.mistakes, *trashed.mistakes()))
+    plan = replace(plan, verdict=verdict, refusal=admission.refusal(verdict, accepted, sources, command=command))
+    if plan.refusal:
+        return replace(plan, warnings=tree.warnings)
     connection.refuse_images(change.after for change in plan.released)
     dependencies = {id: dependencies_of(group) for id, group in tree.present.items() if group.is_group}
     dependencies |= {group.id: group.after for group in plan.groups}
@@ -129,7 +136,7 @@ def completed(
             *tree.warnings,
             *_idle_warnings(connection, plan),
             *_secret_warnings(connection, old_secrets),
-            *_trash_warnings(connection, plan),
+            *trashed.warnings(connection.command),
         ),
         old_secrets=old_secrets,
         secret_undo=SecretUndo.plan(connection.marathon, restarted),
@@ -169,18 +176,6 @@ def _secret_warnings(connection: ClusterConnection, old_secrets: Mapping[str, Se
     for id, names in old_secrets.items():
         restart = connection.command(f"restart {id}")
         yield f"{id} still runs with the old value of the secret {', '.join(names)}; for the new one, run: {restart}"
-
-
-def _trash_warnings(connection: ClusterConnection, plan: ReleasePlan) -> Iterator[str]:
-    created = {change.id for change in plan.of_kind(ChangeKind.CREATE) if specs.has_volumes(change.after)}
-    for agent in connection.trash().holdings() if created and connection.cluster else ():
-        for entry in agent.trash:
-            if entry.app in created and not entry.claim:
-                restore = connection.command(f"restore {entry.entry} --next", "volume")
-                yield (
-                    f"{entry.app} starts with an empty volume, although its previous one is in the trash of "
-                    f"{agent.host}; to start with those data, first run: {restore}"
-                )
 
 
 def _waves(changes: Sequence[SpecChange], groups: Mapping[str, Sequence[str]]) -> tuple[tuple[SpecChange, ...], ...]:

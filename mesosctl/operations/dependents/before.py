@@ -13,7 +13,6 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from mesosctl import marathon_model
 from mesosctl.facts import Facts
 from mesosctl.marathon_model.answers.serving import UrlState
 from mesosctl.model import Cluster, Host, Role
@@ -212,15 +211,12 @@ def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
     staying = [agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT) if host.name not in names]
 
     def is_pinned(dependent: Dependent) -> bool:
-        constraints = list(_constraints_on_hostname(dependent.definition))
+        from mesosctl.clients.placement import allowed_hostnames, constraints_on_hostname  # most runs ask no API
 
-        def fits(hostname: str) -> bool:
-            return all(marathon_model.allows(constraint, hostname, []) for constraint in constraints)
-
-        try:
-            return bool(constraints) and any(map(fits, gone)) and not any(map(fits, staying))
-        except (re.error, ValueError):
-            return False  # Apache's Marathon accepts Java's regular expressions
+        definition = dependent.definition
+        if not any(constraints_on_hostname(definition)):
+            return False
+        return bool(allowed_hostnames(definition, gone)) and not allowed_hostnames(definition, staying)
 
     return Withdrawal(
         id=LOST_HOST,
@@ -228,18 +224,6 @@ def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:
         fix="keep the role agent, or change these constraints first",
         concerns=is_pinned,
     )
-
-
-def _constraints_on_hostname(definition: Json) -> Iterator[marathon_model.Constraint]:
-    """Apps, pods and jobs each have their own form."""
-    of_pod = definition.get("scheduling", {}).get("placement", {}).get("constraints", ())
-    of_job = definition.get("placement", {}).get("constraints", ())
-    written = (
-        *definition.get("constraints", ()),
-        *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
-        *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
-    )
-    return (marathon_model.Constraint(*words) for words in written if words[0] in ("hostname", "@hostname"))
 
 
 def _names(cluster: Cluster, hosts: Sequence[Facts]) -> Iterator[Withdrawal]:
