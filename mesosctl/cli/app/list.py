@@ -48,7 +48,7 @@ def _show(apps: Sequence[ListedApp]) -> None:
 def _row(app: ListedApp) -> tuple[str, ...]:
     state = app.state
     healthy = f"{state.healthy}/{state.wanted}" if state.checked else "-"
-    instances = f"{len(state.instances) - state.staged - state.outdated}/{state.wanted}"
+    instances = f"{state.running}/{state.wanted}"
     return state.id, state.status, instances, healthy, f"{app.cpus:.10g}", f"{app.mem:.10g}", app.runs
 
 

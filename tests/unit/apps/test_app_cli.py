@@ -7,11 +7,14 @@ from pathlib import Path
 
 import pytest
 from click.shell_completion import BashComplete
+from click.testing import CliRunner
 
 from mesosctl.cli import connection, root
+from mesosctl.cli.app.list import list_
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.settings.references import secret
 from tests.unit.app_server import serving
+from tests.unit.apps.test_app_wait import app, task
 from tests.unit.cli.test_cli import HEAVY, imported_by, run
 
 APPS = {"apps": [{"id": "/web", "instances": 0}, {"id": "/shop/web"}, {"id": "/shop/db"}]}
@@ -113,3 +116,11 @@ class TestSecret:
         (tmp_path / "password").write_text("q\nr\n")
         with pytest.raises(UsageError, match="one line"):
             secret(f"file:{tmp_path / 'password'}")
+
+
+@pytest.mark.parametrize(("state", "instances"), [("TASK_RUNNING", "1/1"), ("TASK_UNREACHABLE", "0/1")])
+def test_the_list_counts_only_instances_that_are_running(state: str, instances: str) -> None:
+    apps = {"apps": [app(task(state))], "queue": []}
+    with serving(lambda _, path, *__: (200, apps if path.startswith(("/v2/apps", "/v2/queue")) else [])) as marathon:
+        listed = CliRunner().invoke(list_, ["--marathon", marathon.url], catch_exceptions=False)
+    assert listed.output.splitlines()[1].split()[2] == instances
