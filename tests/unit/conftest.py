@@ -1,10 +1,11 @@
-"""Unit tests reach nothing but this machine, whatever addresses their inventories have."""
+"""Unit tests reach nothing but this machine, whatever addresses their inventories have. Their keystores are cheap."""
 
 import errno
 import socket
 from ipaddress import ip_address
 
 import pytest
+from cryptography.hazmat.primitives.serialization import PrivateFormat, pkcs12
 
 
 def is_elsewhere(connection, address):
@@ -28,4 +29,19 @@ def only_loopback():
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(socket.socket, "connect", guarded)
+        yield
+
+
+@pytest.fixture(autouse=True, scope="package")
+def cheap_keystores():
+    """Every load of a new secured inventory makes some, and stretching their passwords took 5 % of the tests' time."""
+    serialize = pkcs12.serialize_key_and_certificates
+
+    def in_one_round(name, key, cert, cas, encryption_algorithm):
+        if password := getattr(encryption_algorithm, "password", None):
+            encryption_algorithm = PrivateFormat.PKCS12.encryption_builder().kdf_rounds(1).build(password)
+        return serialize(name, key, cert, cas, encryption_algorithm)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(pkcs12, "serialize_key_and_certificates", in_one_round)
         yield

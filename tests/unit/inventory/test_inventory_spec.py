@@ -187,8 +187,9 @@ def test_the_loader_rejects_what_the_schema_rejects(name: str, value: str) -> No
     """The schema may be laxer than the reader, stricter only where YAML takes a text for a number or a truth value."""
     section = ALL[name]
     data = yaml.safe_load(value)
+    properties = section.schema()["properties"]
     for key in section.keys.values():
-        schema = section.schema()["properties"][key.name]
+        schema = properties[key.name]
         forms = (data, value) if isinstance(data, (bool, int, float)) else (data,)
         if any(jsonschema.Draft202012Validator(schema).is_valid(form) for form in forms):
             continue
