@@ -20,7 +20,8 @@ def find_inventory(named: str | None = None) -> Path:
         return Path(DEFAULT)
     raise UsageError(
         f"no inventory given, and there is no {DEFAULT} here",
-        fix=f"pass one (-i FILE or {VARIABLE}), or create one with: mesosctl init HOST…",
+        fix=f"pass one (-i FILE or {VARIABLE}), take it from a backup with `mesosctl state import FILE`, "
+        "or create one with: mesosctl init HOST…",
     )
 
 

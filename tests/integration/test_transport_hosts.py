@@ -119,6 +119,7 @@ def test_changed_key(call: Call, inventory: Path, servers: list[Sshd], tmp_path:
     result = call("trust", "--yes")
     assert result.return_value == ExitCode.FAILED
     assert "THE KEY OF direct HAS CHANGED" in result.output
+    assert "mesosctl hosts trust --replace direct" in result.output
     assert old in result.output
     assert fingerprint(direct) in result.output
     assert direct.public_key not in (tmp_path / "state/demo/known_hosts").read_text()

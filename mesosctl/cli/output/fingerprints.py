@@ -51,8 +51,9 @@ def _alarm(decision: KeyDecision) -> str:
     if decision.verdict not in (KeyVerdict.CHANGED, KeyVerdict.REPLACED):
         return ""
     stored = ", ".join(f"{key.type} {key.fingerprint} ({key.source})" for key in server.stored)
-    consequence = "is replaced" if decision.is_trusted else "is NOT trusted"
+    how_to_trust = f"If the fingerprint is right, run: mesosctl hosts trust --replace {server.host}"
+    consequence = "is replaced." if decision.is_trusted else f"is NOT trusted.\n{how_to_trust}"
     return (
         f"THE KEY OF {server.host} HAS CHANGED. Stored: {stored}.\n"
-        f"Someone may be intercepting the connection, or the host was reinstalled. The new key {consequence}."
+        f"Someone may be intercepting the connection, or the host was reinstalled. The new key {consequence}"
     )
