@@ -21,7 +21,8 @@ SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("
 
 
 def make_key(path: Path, *, kind: str = "ed25519", passphrase: str = "") -> Path:
-    subprocess.run(["ssh-keygen", "-q", "-t", kind, "-N", passphrase, "-f", path], check=True)
+    cheap = ["-a", "1", *(["-b", "2048"] if kind == "rsa" else [])]  # a default RSA key can take seconds
+    subprocess.run(["ssh-keygen", "-q", "-t", kind, *cheap, "-N", passphrase, "-f", path], check=True)
     return path
 
 
