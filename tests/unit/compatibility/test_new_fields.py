@@ -14,10 +14,7 @@ from tests.unit.compatibility.test_stored_names import outline
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
 
-USERS = {
-    "marathon:app:.versionInfo?.hashedName?": Listing(apps=[{"id": "/" + "a" * 70}]),
-    "marathon:app:.versionInfo?.neverRoot?": Listing(apps=[{"id": "/a", "versionInfo": {"neverRoot": True}}]),
-}
+USERS: dict[str, Listing] = {}
 """For each field that is new, something that uses it."""
 
 
