@@ -1,6 +1,7 @@
 # The machines that an inventory of mesosctl declares, as far as Vagrant needs to know them.
 
 require "date"
+require "ipaddr"
 require "yaml"
 
 module Machines
@@ -31,7 +32,7 @@ module Machines
 
   # Entries with the same address are one machine, and an entry may be the name that another one gives.
   def self.of_lists(inventory)
-    entries = LISTS.flat_map { |key| words(inventory[key]) }.map { |word| entry(word) }
+    entries = LISTS.flat_map { |key| words(inventory[key]) }.flat_map { |word| expand(word) }.map { |word| entry(word) }
     addresses = entries.select(&:name).to_h { |entry| [entry.name, entry.address] }
     entries.group_by { |entry| addresses.fetch(entry.address, entry.address) }.map do |address, alike|
       Machine.new(alike.filter_map(&:name).first, address, alike.filter_map(&:user).first)
@@ -42,6 +43,18 @@ module Machines
   def self.words(value)
     return [] unless value.is_a?(Array) || value.is_a?(String)
     Array(value).flat_map { |item| item.to_s.split(/[,\s]+/) }.reject(&:empty?)
+  end
+
+  # One word for each address of 10.0.0.[21:40], 10.0.0.21-40 or 10.0.0.21-10.0.0.40.
+  def self.expand(word)
+    if (range = /\[(\d+)[:-](\d+)\]/.match(word))
+      parts = range[1].to_i..range[2].to_i
+    elsif (range = /((?:\d+\.){3})(\d+)-((?:\d+\.){3})?(\d+)/.match(word))
+      parts = IPAddr.new(range[1] + range[2])..IPAddr.new((range[3] || range[1]) + range[4])
+    else
+      return [word]
+    end
+    parts.map { |part| "#{range.pre_match}#{part}#{range.post_match}" }
   end
 
   def self.entry(word)

@@ -43,7 +43,9 @@ def assemble(values: dict[str, Any], path: Path, reader: SettingsReader) -> Clus
     folder = state_home() / name
     _check_format(ClusterState(folder), reader)
     stored = _known_hosts(folder, reader)
-    hosts = tuple(_host(key, given, ssh, ids.get(key), stored) for key, given in declared.items())
+    hosts = tuple(
+        _host(key, given, _login(ssh, given, reader), ids.get(key), stored) for key, given in declared.items()
+    )
     hosts = host_settings.applied(hosts, declared, values.pop(host_settings.KEY, {}), reader)
     hosts = _certified(hosts, values.get("mesos", Mesos()).tls, reader)
     if isinstance(values.get("distribution"), Clusterd) and not reader.given(("mesos", "prefix")):
@@ -140,15 +142,23 @@ def _with_operators(mesos: Mesos, who: str) -> Mesos:
     return replace(mesos, authentication=replace(granted, operators=who)) if granted else mesos
 
 
+def _login(shared: Ssh, given: dict[str, Any], reader: SettingsReader) -> Ssh:
+    """A host's SSH settings. A user other than root uses sudo, unless the inventory says otherwise."""
+    own = given.get("ssh", {})
+    ssh = replace(shared, **own)
+    if "sudo" in own or reader.given(("ssh", "sudo")):
+        return ssh
+    return replace(ssh, sudo=ssh.user != "root")
+
+
 def _host(name: str, given: dict[str, Any], ssh: Ssh, zookeeper_id: int | None, stored: KnownHosts) -> Host:
     address = given.get("address", name)
-    own_ssh = replace(ssh, **given.get("ssh", {}))
     return Host(
         name=name,
         address=address,
         roles=frozenset(given.get("roles", ())),
-        ssh=own_ssh,
-        host_keys=given.get("host_keys") or stored.lookup((address, name), own_ssh.port),
+        ssh=ssh,
+        host_keys=given.get("host_keys") or stored.lookup((address, name), ssh.port),
         zookeeper_id=zookeeper_id,
     )
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import os
 import re
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -23,7 +23,7 @@ from mesosctl.inventory.spec_lists import list_keys
 from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Host, ProxyUrl
-from mesosctl.settings import host_entry
+from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.settings.reader import KeyPath
@@ -44,7 +44,7 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
         where = f"in lines {lines[0]} to {lines[-1]}"
     with _or_by_hand(path, f"delete the host {name} {where}, then bootstrap"):
         mentions = (*_lists(document), *_sets(document))
-        document = document.with_items(dict.fromkeys(mentions, lambda item: [] if _means(item, host) else [item]))
+        document = document.with_items(dict.fromkeys(mentions, _replacing(host, lambda entry: [])))
         for own in _own_entries(document, host):
             document = document.without_key(own)
         if not cluster.origins.has_lists:
@@ -70,12 +70,7 @@ def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool, 
         return new if item == host.name else address
 
     def succeeded(successor: Callable[[str], str]) -> ItemChange:
-        def change(item: str) -> list[str]:
-            if not _means(item, host):
-                return [item]
-            return [item, successor(item)] if keep else [successor(item)]
-
-        return change
+        return _replacing(host, lambda entry: [entry, successor(entry)] if keep else [successor(entry)])
 
     by_hand = f"write the host {new} with the settings of {old}{'' if keep else ', and delete that'}, then bootstrap"
     with _or_by_hand(path, by_hand):
@@ -213,6 +208,15 @@ def _own_entries(document: Document, host: Host) -> list[KeyPath]:
     """Those of `host_settings` that are named after the host, and are not sets."""
     entries = ((host_settings.KEY, word) for word in dict.fromkeys((host.name, host.address)))
     return [entry for entry in entries if document.node(entry) and document.value((*entry, "hosts")) is None]
+
+
+def _replacing(host: Host, replacement: ItemChange) -> ItemChange:
+    """The change of a list that replaces this host's entry, and splits a range that contains it."""
+
+    def change(entry: str) -> Sequence[str]:
+        return replacement(entry) if _means(entry, host) else [entry]
+
+    return lambda item: host_range.changed(item, change)
 
 
 def _means(item: str, host: Host) -> bool:

@@ -99,7 +99,7 @@ class _Listing:
             yield self._setting(of_id, host.zookeeper_id, line=self._lines.get(of_id))
         for name, key in SSH.keys.items():
             value, place = getattr(host.ssh, name), (*path, "ssh", name)
-            if (line := self._lines.get(place) or self._lines.get(("ssh", name))) or name in ("user", "port"):
+            if (line := self._lines.get(place) or self._lines.get(("ssh", name))) or name in ("user", "port", "sudo"):
                 yield self._setting(place, value, is_built_in=value == key.default, line=line)
         for (name, *inner), origin in host.origins.items():
             value = getattr(host, name)[inner[0]] if inner else getattr(host, name)

@@ -21,7 +21,7 @@ monitors: [10.0.0.13]              # Prometheus and Alertmanager
 optional_roles: [ingress]          # left out with a note on RHEL 8, Clusterd and Apache Mesos
 
 ssh:
-  user: root   # for another user, add `sudo: true`
+  user: root   # another user needs sudo
   # key: ~/.ssh/id_ed25519
   # jump: ops@bastion.example.com
 

@@ -12,7 +12,7 @@ from typing import Any
 
 from mesosctl import model
 from mesosctl.model import Cluster, Disk, DiskType, Host, Role
-from mesosctl.settings import flags
+from mesosctl.settings import flags, host_range
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import FlagValue
 from mesosctl.settings.kinds import Choice, ListOf, MapOf, Text, Wrong
@@ -92,12 +92,18 @@ OVERRIDES = (
 """Keys of an entry of `hosts` and of `host_settings`."""
 _NAMES = tuple(key.name for key in OVERRIDES)
 
+
+def _valid_member(word: str) -> str:
+    host_range.expand(word)
+    return word
+
+
 ENTRY = Section(
     model.Host,
     "The settings of a host, or of a named set of hosts.",
     Key(
         "hosts",
-        ListOf(Text("a host's name or address", r"\S+"), example="a1, a2"),
+        ListOf(Text("a host's name or address", r"\S+", _valid_member), example="a1, a2"),
         "The hosts of the set. Default: the host that the entry is named after.",
         default=None,
         example="[a1, a2]",
@@ -129,16 +135,18 @@ def applied(
 
 def _members(name: str, values: Values, by_word: Mapping[str, Host], reader: SettingsReader) -> Iterator[Host]:
     is_set = "hosts" in values
-    for index, word in enumerate(values.get("hosts", (name,))):
-        if word in by_word:
-            yield by_word[word]
+    for index, member in enumerate(values.get("hosts", (name,))):
+        words = host_range.expand(member) if is_set else [member]
+        unknown = next((word for word in words if word not in by_word), None)
+        if unknown is None:
+            yield from (by_word[word] for word in words)
             continue
         reader.complain(
             (KEY, name, "hosts", str(index)) if is_set else (KEY, name),
-            f"the inventory has no host `{word}`",
+            f"the inventory has no host `{unknown}`",
             involved=((KEY, name, "hosts"), ("hosts",)),
             expected="a host's name or address" if is_set else "a host's name or address, or a set with `hosts: […]`",
-            suggestion=nearest(word, by_word),
+            suggestion=nearest(unknown, by_word),
         )
 
 

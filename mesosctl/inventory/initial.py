@@ -20,7 +20,7 @@ from mesosctl.inventory.spec import INVENTORY
 from mesosctl.inventory.yaml_text import comment, flow
 from mesosctl.model import Role
 from mesosctl.settings import formats as form
-from mesosctl.settings import host_entry
+from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.kinds import ListOf, Text, Wrong
 from mesosctl.settings.section import Section
@@ -57,7 +57,8 @@ def with_roles(
 
     An option may have several hosts, separated by commas. Raises UsageError.
     """
-    words = [(role, word) for role in listed for text in listed[role] for word in text.replace(",", " ").split()]
+    arguments = expanded(arguments)
+    words = [(role, word) for role in listed for word in expanded(" ".join(listed[role]).replace(",", " ").split())]
     entries = host_entry.with_addresses([_entry(word) for word in (*arguments, *(word for _, word in words))])
     unique, mentions = entries[: len(arguments)], entries[len(arguments) :]
     places = {entry.address.lower(): place for place, entry in enumerate(unique)}
@@ -76,6 +77,14 @@ def with_roles(
     for (role, _), entry in zip(words, mentions, strict=True):
         roles.setdefault(role, []).append(hosts[places[entry.address.lower()]])
     return hosts, roles
+
+
+def expanded(arguments: Sequence[str]) -> list[str]:
+    """The arguments with one for each host of a range. Raises UsageError."""
+    try:
+        return [word for argument in arguments for word in host_range.expand(argument)]
+    except Wrong as wrong:
+        raise UsageError(wrong.message, fix=f"give {wrong.expected}") from None
 
 
 def _named(entries: Sequence[HostEntry], *, are_named_after_address: bool) -> tuple[GivenHost, ...]:

@@ -45,7 +45,7 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
     mentions.sort(key=lambda mention: mention.mark)
     for mention in mentions:
         _take_zookeeper_parts(mention, values, reader)
-    mentions = [_without_service_port(mention, values) for mention in mentions]
+    mentions = [_without_service_port(mention, values, reader) for mention in mentions]
     _refuse_other_client_ports(mentions, reader)
     if any(reader.broken((key,)) for key in LISTS.values()):
         reader.invalidate(("hosts", ANY))
@@ -58,7 +58,7 @@ def as_hosts(values: dict[str, Any], reader: SettingsReader) -> dict[str, dict[s
             reader.error(listed.mark, message, expected="a different name for each host")
             reader.invalidate(("hosts", ANY))
             continue
-        ssh = _ssh(entry, reader)
+        ssh = _ssh(entry)
         hosts[name] = {"address": entry.address, "roles": tuple(listed.roles), "ssh": ssh}
         reader.place(("hosts", name), listed.mark)
         for key in ssh:
@@ -93,18 +93,26 @@ def _take_zookeeper_parts(mention: _Mention, values: dict[str, Any], reader: Set
             reader.error(mention.mark, message, expected="the same ports on all servers")
 
 
-def _without_service_port(mention: _Mention, values: dict[str, Any]) -> _Mention:
+def _without_service_port(mention: _Mention, values: dict[str, Any], reader: SettingsReader) -> _Mention:
     """The guide writes a master as HOST:5050. That is the port of the listed service, where sshd cannot be."""
+    port, declared = mention.entry.port, _service_ports(values)
+    if port == declared.get(mention.role):
+        return mention._replace(entry=mention.entry._replace(port=None))
+    services = {number: role for ports in (_service_ports({}), declared) for role, number in ports.items()}
+    if port in services:
+        message = f"mesosctl will connect to port {port} with SSH, but that is a usual port of {LISTS[services[port]]}"
+        reader.warning(mention.mark, message, expected="no port, or that of sshd")
+    return mention
+
+
+def _service_ports(values: dict[str, Any]) -> dict[Role, int]:
     mesos = values.get("mesos", Mesos())
-    ports = {
+    return {
         Role.ZOOKEEPER: values.get("zookeeper", Zookeeper()).client_port,
         Role.MASTER: mesos.master.port,
         Role.AGENT: mesos.agent.port,
         Role.MARATHON: values.get("marathon", MarathonSettings()).port,
     }
-    if mention.entry.port != ports.get(mention.role):
-        return mention
-    return mention._replace(entry=mention.entry._replace(port=None))
 
 
 def _refuse_other_client_ports(mentions: Sequence[_Mention], reader: SettingsReader) -> None:
@@ -148,12 +156,10 @@ def _order(listed: _Listed) -> tuple[bool, int, int, str]:
     return not is_server, address.version, int(address), ""
 
 
-def _ssh(entry: HostEntry, reader: SettingsReader) -> dict[str, Any]:
+def _ssh(entry: HostEntry) -> dict[str, Any]:
     ssh: dict[str, Any] = {}
     if entry.user:
         ssh["user"] = entry.user
-        if not reader.given(("ssh", "sudo")):
-            ssh["sudo"] = entry.user != "root"
     if entry.port:
         ssh["port"] = entry.port
     return ssh

@@ -7,6 +7,7 @@ from dataclasses import field
 from pathlib import Path
 
 from mesosctl.frozen import frozen
+from mesosctl.inventory import other_formats
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
@@ -96,6 +97,8 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
     if root is None:
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
+        elif mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
+            reader.findings = {mistake: None}
         return None
     values = INVENTORY.values(with_canonical_keys(root), (), reader)
     if values is None:

@@ -57,7 +57,7 @@ SSH = Section(
         "Bastion to go through, or a comma-separated chain; host keys are verified there too.",
         example="ops@bastion.example.com:22",
     ),
-    Key("sudo", BOOLEAN, "Become root with sudo; needed when the user is not root.", common=True),
+    Key("sudo", BOOLEAN, "Become root with sudo. On by default for any user but root.", common=True),
     Key("sudo_password", SECRET, "Password for sudo, if it asks for one.", example="env:SUDO_PASSWORD", common=True),
     Key(
         "config",

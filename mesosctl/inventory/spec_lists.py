@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Mapping
 from typing import Any
 
 from mesosctl.model import Role
-from mesosctl.settings import nodes
-from mesosctl.settings.host_entry import SYNTAX, HostEntryKind
+from mesosctl.settings import host_entry, nodes
+from mesosctl.settings.host_entry import SYNTAX, HostEntry, HostEntryKind
+from mesosctl.settings.host_range import MAX_HOSTS
 from mesosctl.settings.kinds import ListOf
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.section import Key
@@ -30,23 +33,43 @@ class HostList(ListOf):
 
     def __init__(self) -> None:
         super().__init__(HostEntryKind(), example="10.0.0.11, 10.0.0.12")
-        self.note = f"each {SYNTAX}"
+        self.note = f"each {SYNTAX}, or a range"
 
     def read(self, node: nodes.Node, path: KeyPath, reader: SettingsReader) -> Any:
         items = [] if isinstance(node, nodes.Scalar) and node.null else self.items(node, path, reader)
         if items is None:
             return INVALID
-        entries = []
+        placed: list[tuple[HostEntry, nodes.Mark]] = []
         for index, item in enumerate(items):
-            entry = self.item.read(item, (f"{path[-1]}[{index}]",), reader)
-            if entry is INVALID:
+            entries = self._entries(item, f"{path[-1]}[{index}]", reader)
+            if entries is INVALID:
                 reader.invalidate(path)
-            else:
-                entries.append((entry, item.mark))
-        return tuple(entries)
+                continue
+            placed += [(entry, item.mark) for entry in entries]
+            if len(placed) > MAX_HOSTS:
+                return reader.error(item.mark, f"`{path[-1]}` has too many hosts", expected=f"at most {MAX_HOSTS:,}")
+        return tuple(placed)
+
+    def _entries(self, item: nodes.Node, name: str, reader: SettingsReader) -> Any:
+        if not isinstance(item, nodes.Mapping):
+            return self.item.read(item, (name,), reader)
+        variables = {key: node.text for key, (_, node) in item.entries.items() if isinstance(node, nodes.Scalar)}
+        meant = entry_of_variables(variables)
+        return reader.error(item.mark, f"`{name}` is a mapping", expected=self.item.expected, suggestion=meant)
 
     def schema(self) -> dict[str, Any]:
         return {**super().schema(), "type": ["array", "string", "null"]}
+
+
+def entry_of_variables(variables: Mapping[str, str]) -> str:
+    """The entry for a host that is described with the keys of other tools, or "" if they name no host."""
+    given = {key.removeprefix("ansible_").removeprefix("ssh_"): value for key, value in variables.items()}
+    address = next((given[key] for key in ("address", "ip", "host", "hostname", "name") if key in given), None)
+    if not address:
+        return ""
+    name = given.get("name", address)
+    port = int(given["port"]) if re.fullmatch(r"[0-9]{1,5}", given.get("port", "")) else None
+    return host_entry.text(HostEntry(address, None if name == address else name, given.get("user"), port))
 
 
 def _key(role: Role, doc: str, example: str, *synonyms: str) -> Key:

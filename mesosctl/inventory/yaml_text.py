@@ -33,7 +33,7 @@ def flow(value: Any) -> str:
 def _text(text: str) -> str:
     """Text without quotes, if every YAML reader takes it for text."""
     word = re.fullmatch(r"[A-Za-z/~][A-Za-z0-9_./~@+=-]*(:[A-Za-z0-9_./~@+-]+)*", text)
-    address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}", text)
+    address = re.fullmatch(r"[0-9]+(\.[0-9]+){3}(-[0-9.]+)?", text)
     if (word or address) and text.lower() not in ("true", "false", "yes", "no", "on", "off", "null", "y", "n", "~"):
         return text
     import json

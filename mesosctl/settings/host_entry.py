@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from mesosctl.settings import formats as form
+from mesosctl.settings import host_range
 from mesosctl.settings.kinds import ScalarKind, Text, Wrong
 from mesosctl.text import bracketed
 
@@ -16,7 +17,6 @@ _ENTRY = (
     r"(?P<address>\[[^\]]+\]|[^:@/=]+)"
     r"(?::(?P<peer>[0-9]{4,5}):(?P<election>[0-9]{4,5})|:(?P<port>[0-9]{1,5}))?(?P<path>/[A-Za-z][\w./-]*)?"
 )
-_RANGE = r"(?:[0-9]+\.){3}[0-9]+-[0-9.]+"
 
 
 class HostEntry(NamedTuple):
@@ -42,7 +42,9 @@ class HostEntry(NamedTuple):
 
 
 def parse(text: str) -> HostEntry:
-    """Raises Wrong."""
+    """The entry of a single host. Raises Wrong."""
+    if host_range.expand(text) != [text]:  # 10.0.0.21-40 has the syntax of a host name
+        raise Wrong("this is a range; give a single host")
     if line := re.fullmatch(r"#?server\.[0-9]+=(.+:[0-9]+:[0-9]+)", text):
         raise Wrong("a list has no ZooKeeper ids: the hosts record them", line[1])
     if _is_ipv6(text.rpartition("=")[2].rpartition("@")[2]):  # its last groups are no ports
@@ -51,8 +53,6 @@ def parse(text: str) -> HostEntry:
     ports = [int(match[part]) for part in ("port", "peer", "election") if match[part]] if match else []
     if not match or not all(1 <= port <= 65535 for port in ports):
         raise Wrong
-    if re.fullmatch(_RANGE, match["address"]):  # it has the syntax of a host name
-        raise Wrong(f"`{match['address']}` is a range of addresses; list each host")
     return HostEntry(
         address=_part(form.ADDRESS, match["address"]),
         name=_part(form.HOST_NAME, match["name"]) if match["name"] else None,
@@ -119,10 +119,12 @@ def _part(kind: Text, text: str) -> str:
 
 
 class HostEntryKind(ScalarKind):
+    """An item of a list, read into the entries of the hosts that it stands for."""
+
     expected = f"a host as {SYNTAX}"
 
-    def parse(self, text: str) -> HostEntry:
-        return parse(text)
+    def parse(self, text: str) -> list[HostEntry]:
+        return [parse(word) for word in host_range.expand(text)]
 
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "minLength": 1}

@@ -13,7 +13,7 @@ from mesosctl.cli.output.display import watch
 from mesosctl.cli.session import ask_passwords, exit_code
 from mesosctl.engine.run import Run
 from mesosctl.errors import ExitCode, RefusedError
-from mesosctl.inventory.initial import GivenHost, initial, refuse_existing, targets, write_new
+from mesosctl.inventory.initial import GivenHost, expanded, initial, refuse_existing, targets, write_new
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model import Cluster
 from mesosctl.report import HostFailure, Report
@@ -33,7 +33,7 @@ def take_over(
     path = Path(output)
     if output != "-":
         refuse_existing(path)
-    given = targets(hosts)
+    given = targets(expanded(hosts))
     surveys, report = _survey(_cluster(name or "mesos", given, key_file, path, options), options)
     if report.failed or report.interrupted:
         summary.show(report, options)

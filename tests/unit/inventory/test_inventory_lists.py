@@ -210,3 +210,80 @@ def test_the_first_edition_applies_to_lists_although_a_later_one_exists(monkeypa
 def test_another_proxy_keeps_the_form_and_the_other_settings(before, after):
     FILE.write_text(f"masters: m\n{before}")
     assert edit.with_proxy(FILE, ProxyUrl("http", "new", 3128)).decode() == f"masters: m\n{after}"
+
+
+def agents(text):
+    return [host.address for host in cluster_of(text).with_role(Role.AGENT)]
+
+
+def problems(text):
+    return "\n".join(map(str, read_bytes(text.encode(), FILE).problems))
+
+
+@pytest.mark.parametrize(
+    ("entry", "hosts"),
+    [
+        ("node[08:10].corp", "node08.corp node09.corp node10.corp"),
+        ("ops@node[9-10]:2222", "node10 node9"),
+        ("10.0.0.[21:21]", "10.0.0.21"),
+        ("ops@10.0.0.21-22:2222", "10.0.0.21 10.0.0.22"),
+        ("10.0.0.255-10.0.1.1", "10.0.0.255 10.0.1.0 10.0.1.1"),
+        ("10.0.0.21-22.example.com", "10.0.0.21-22.example.com"),
+    ],
+)
+def test_a_range_stands_for_its_hosts(entry, hosts):
+    assert agents(f"masters: [m]\nslaves: ['{entry}']") == hosts.split()
+
+
+@pytest.mark.parametrize(
+    ("entries", "message"),
+    [
+        ("10.0.0.40-21", "ends before it begins"),
+        ("10.0.0.21-300", "is not a range of addresses"),
+        ("10.0.0.1-11.0.0.1", "has 16,777,217 hosts"),
+        ("'a[1:6000]', 'b[1:6000]'", "has too many hosts"),
+        ("'r[1:2]n[1:2]'", "only one range"),
+        ("node[01:20].corp", 'did you mean "node[01:20].corp"?'),
+        ("{host: 10.0.0.1, user: ubuntu}", "did you mean ubuntu@10.0.0.1?"),
+        ("10.0.0.1:5050", "warning: mesosctl will connect to port 5050 with SSH"),
+    ],
+)
+def test_a_mistaken_entry_is_explained(entries, message):
+    assert message in problems(f"masters: [m]\nslaves: [{entries}]")
+
+
+@pytest.mark.parametrize(
+    ("before", "host", "after"),
+    [
+        (" [10.0.0.21-40]  # c", "10.0.0.25", " [10.0.0.21-24, 10.0.0.26-40]  # c"),
+        (" 10.0.0.21-10.0.0.24", "10.0.0.22", " 10.0.0.21, 10.0.0.23-10.0.0.24"),
+        ("\n- n[08:12]\n- o[1-2]", "n10", '\n- "n[08:09]"\n- "n[11:12]"\n- o[1-2]'),
+        (" ['ops@n[1:3]:2222']", "n1", ' ["ops@n[2:3]:2222"]'),
+    ],
+)
+def test_a_host_is_taken_out_of_a_range(before, host, after):
+    text, without = (f"masters: [m]\nslaves:{hosts}\n" for hosts in (before, after))
+    assert edited(text, host) == without
+    assert set(agents(edited(text, host, "x"))) == {"x", *agents(without)}
+    assert set(agents(edited(text, host, "x", keep=True))) == {"x", *agents(text)}
+
+
+def test_a_set_of_hosts_takes_ranges():
+    text = "masters: [m]\nslaves: n[1:4]\nhost_settings:\n  big: {hosts: ['n[2:4]'], attributes: {size: big}}\n"
+    assert [host.name for host in cluster_of(edited(text, "n3")).hosts if host.attributes] == ["n2", "n4"]
+    assert "has no host `n5`" in problems(text.replace("2:4", "2:9"))
+
+
+def test_any_user_but_root_uses_sudo():
+    hosts = cluster_of("masters: [root@m]\nslaves: [a]\nssh: {user: ubuntu}").hosts
+    assert [(host.ssh.user, host.ssh.sudo) for host in hosts] == [("root", False), ("ubuntu", True)]
+
+
+def test_an_ini_file_of_ansible_is_shown_as_lists():
+    told = problems(
+        "# lab\n[mesos_masters]\nm1 ansible_host=10.0.0.1 ansible_user=ops ansible_password=hunter2\n"
+        "[slaves]\nnode[01:20]\n[slaves:vars]\nzone=a\n"
+    )
+    assert "an inventory of Ansible in the INI format" in told
+    assert '`masters: [m1=ops@10.0.0.1]`, `agents: ["node[01:20]"]`' in told
+    assert "hunter2" not in told

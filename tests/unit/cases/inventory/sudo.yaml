@@ -1,5 +1,5 @@
 name: demo
-ssh: {user: ops, sudo_password: env:SET}
+ssh: {user: ops, sudo: false, sudo_password: env:SET}
 hosts:
   n1: {address: 192.0.2.1, roles: [master]}
   n2: {address: 192.0.2.2, roles: [agent], ssh: {user: admin}}

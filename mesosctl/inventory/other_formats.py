@@ -1,0 +1,46 @@
+"""Recognizes Ansible's habits in a file that is not valid YAML, where the parser's own message would not help."""
+
+from __future__ import annotations
+
+import re
+
+from mesosctl.inventory.spec_lists import LISTS, entry_of_variables
+from mesosctl.inventory.yaml_text import flow
+from mesosctl.settings.host_range import NUMBERS
+from mesosctl.settings.nodes import Mark
+from mesosctl.settings.problem import Severity
+from mesosctl.settings.reader import UnplacedProblem
+
+_SECTION = re.compile(r"\[([\w:.-]+)\]")
+_LISTS = {str(role): key for role, key in LISTS.items()} | {"slave": "agents", "worker": "agents", "zk": "zookeepers"}
+"""Our lists, by a word in the name of a group."""
+
+
+def explain(text: str, syntax_error: Mark) -> UnplacedProblem | None:
+    """The mistake behind a syntax error, if it is a known one."""
+    lines = dict(enumerate(text.splitlines(), start=1))
+    content = {number: line.strip() for number, line in lines.items() if line.strip()[:1] not in ("", "#", ";")}
+    if content and _SECTION.fullmatch(content[min(content)]):
+        message = "this is an inventory of Ansible in the INI format; mesosctl reads YAML"
+        return UnplacedProblem(Severity.ERROR, Mark(min(content), 1), message, _as_lists(list(content.values())))
+    for word in re.finditer(rf"[\w.@-]+{NUMBERS}[\w.:-]*", lines.get(syntax_error.line, "")):
+        if word.start() < syntax_error.column <= word.end():
+            message = "YAML needs quotes around a range inside `[…]`"
+            place = Mark(syntax_error.line, word.start() + 1)
+            return UnplacedProblem(Severity.ERROR, place, message, suggestion=flow(word[0]))
+    return None
+
+
+def _as_lists(lines: list[str]) -> str:
+    """The groups of an INI file that are named after a role, as our lists."""
+    lists: dict[str, list[str]] = {}
+    key = None
+    for line in lines:
+        if section := _SECTION.fullmatch(line):
+            group = "" if ":" in section[1] else section[1].lower()  # [NAME:vars] and [NAME:children] list no hosts
+            key = next((key for word, key in _LISTS.items() if word in group), None)
+        elif key:
+            variables = {"name": line.split()[0], **dict(re.findall(r"""(\w+)=["']?([^\s"']+)""", line))}
+            lists.setdefault(key, []).append(entry_of_variables(variables))
+    lists = lists or {"masters": ["10.0.0.11"], "agents": ["10.0.0.21"]}
+    return "one line for each list: " + ", ".join(f"`{key}: {flow(hosts)}`" for key, hosts in lists.items())

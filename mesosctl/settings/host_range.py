@@ -1,0 +1,97 @@
+"""Several hosts in one word: `node[01:20].corp`, `10.0.0.21-40` or `10.0.0.21-10.0.0.40`. Both ends are included."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Sequence
+from ipaddress import IPv4Address
+from itertools import groupby
+from typing import NamedTuple
+
+from mesosctl.settings.kinds import Wrong
+
+MAX_HOSTS = 10_000
+"""The most hosts in a range or a list, so that a mistyped range is reported instead of filling the memory."""
+
+NUMBERS = r"\[(?P<first>[0-9]{1,9})[:-](?P<last>[0-9]{1,9})\]"
+_IPV4 = r"(?:[0-9]{1,3}\.){3}[0-9]{1,3}"
+_ADDRESSES = rf"(?<![^=@/])(?P<first>{_IPV4})-(?P<last>[0-9.]+)(?![^:/])"
+
+
+class _Range(NamedTuple):
+    numbers: range
+    one: Callable[[int], str]
+    """Writes the entry of a single host."""
+    several: Callable[[int, int], str]
+    """Writes a part of the range, in the form that the operator chose."""
+
+
+def expand(word: str) -> list[str]:
+    """One word for each host. A word without a range stands for itself. Raises Wrong."""
+    hosts = _parse(word)
+    return [hosts.one(number) for number in hosts.numbers] if hosts else [word]
+
+
+def changed(word: str, change: Callable[[str], Sequence[str]]) -> list[str]:
+    """The words that remain when `change` has replaced each host. Hosts that it keeps stay together as ranges."""
+    hosts = _parse(word)
+    if not hosts:
+        return list(change(word))
+    replacements = {number: list(change(hosts.one(number))) for number in hosts.numbers}
+    kept = {number for number in hosts.numbers if replacements[number] == [hosts.one(number)]}
+    if len(kept) == len(hosts.numbers):
+        return [word]
+    words = []
+    for is_kept, group in groupby(hosts.numbers, key=lambda number: number in kept):
+        run = list(group)
+        if is_kept and len(run) > 1:
+            words.append(hosts.several(run[0], run[-1]))
+        else:
+            words += [entry for number in run for entry in replacements[number]]
+    return words
+
+
+def _parse(word: str) -> _Range | None:
+    if match := re.search(NUMBERS, word):
+        hosts = _of_numbers(match)
+    elif match := re.search(_ADDRESSES, word):
+        hosts = _of_addresses(match)
+    else:
+        return None
+    if "=" in word:
+        raise Wrong("a range cannot have a name", expected="a range without `NAME=`, or one entry for each host")
+    if len(re.findall(NUMBERS, word)) > 1:
+        raise Wrong("an entry can have only one range", expected="several entries with one range each")
+    if not hosts.numbers:
+        raise Wrong(f"the range `{match[0]}` ends before it begins", expected="the lower end first")
+    if len(hosts.numbers) > MAX_HOSTS:
+        raise Wrong(f"the range `{match[0]}` has {len(hosts.numbers):,} hosts", expected=f"at most {MAX_HOSTS:,}")
+    return hosts
+
+
+def _of_numbers(match: re.Match[str]) -> _Range:
+    """The first number sets the width, so `[01:20]` gives 01, 02 and so on, and `[1:20]` gives 1, 2."""
+    width = len(match["first"])
+    return _Range(
+        range(int(match["first"]), int(match["last"]) + 1),
+        one=lambda number: _in_place_of(match, f"{number:0{width}}"),
+        several=lambda first, last: _in_place_of(match, f"[{first:0{width}}:{last:0{width}}]"),
+    )
+
+
+def _of_addresses(match: re.Match[str]) -> _Range:
+    omitted = "" if "." in match["last"] else match["first"].rpartition(".")[0] + "."
+    try:
+        numbers = range(int(IPv4Address(match["first"])), int(IPv4Address(omitted + match["last"])) + 1)
+    except ValueError:
+        expected = "a range such as 10.0.0.21-40 or 10.0.0.21-10.0.0.40"
+        raise Wrong(f"`{match[0]}` is not a range of addresses", expected=expected) from None
+
+    def several(first: int, last: int) -> str:
+        return _in_place_of(match, f"{IPv4Address(first)}-{str(IPv4Address(last)).removeprefix(omitted)}")
+
+    return _Range(numbers, one=lambda number: _in_place_of(match, str(IPv4Address(number))), several=several)
+
+
+def _in_place_of(match: re.Match[str], text: str) -> str:
+    return match.string[: match.start()] + text + match.string[match.end() :]
