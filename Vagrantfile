@@ -56,7 +56,10 @@ Vagrant.configure("2") do |config|
 
       machine.trigger.before :up do |trigger|
         trigger.name = "The box"
-        trigger.ruby { |_, vm| Box.require_built(vm, release, __dir__) if vm.provider_name == :libvirt }
+        trigger.ruby do |_, vm|
+          Box.require_runnable(vm.provider_name, box) unless vm.id
+          Box.require_built(vm, release, __dir__) if vm.provider_name == :libvirt
+        end
       end
       machine.trigger.before :up do |trigger|
         trigger.name = "Docker's network"

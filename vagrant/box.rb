@@ -1,6 +1,7 @@
 # The box that virtual machines start from. Each has an address, so Vagrant never asks a catalog for it.
 
 require "digest"
+require "etc"
 
 module Box
   Source = Struct.new(:name, :url)
@@ -27,6 +28,16 @@ module Box
   def self.use(source, config)
     config.vm.box = source.name
     config.vm.box_url = source.url if source.url
+  end
+
+  # Both default boxes are for x86-64. On Arm they would be downloaded or built, and then fail to boot.
+  def self.require_runnable(provider, choice, processor = Etc.uname.values_at(:machine, :version).join(" "))
+    # Under Rosetta the machine is called x86_64, but the kernel's version still says ARM64.
+    return if choice || provider == :docker || !processor.match?(/\Aarm|aarch64|arm64/i)
+
+    abort "This machine has an Arm processor, and the default box of #{provider} is for x86-64.\n" \
+          "Set MESOSCTL_VAGRANT_BOX to an arm64 box of Debian or Ubuntu, or on Linux use --provider=docker;\n" \
+          "see docs/local.md#providers-and-boxes."
   end
 
   # Vagrant's own message would say only that curl cannot open a file.

@@ -111,3 +111,21 @@ def test_only_a_box_given_by_name_has_no_address() -> None:
     local, remote = (box("libvirt", "bookworm", choice) for choice in ("package.box", "https://a.example/package.box"))
     assert (local[1], remote[1]) == (str(ROOT / "package.box"), "https://a.example/package.box")
     assert local[0] != remote[0]
+
+
+@pytest.mark.skipif(not shutil.which("ruby"), reason="needs ruby")
+@pytest.mark.parametrize(
+    ("arguments", "stops"),
+    [
+        (":virtualbox, nil, 'arm64 Darwin'", True),
+        (":virtualbox, nil, 'x86_64 xnu/RELEASE_ARM64_T6000'", True),
+        (":libvirt, nil, 'aarch64 #1 SMP'", True),
+        (":libvirt, nil, 'x86_64 #1 SMP'", False),
+        (":virtualbox, 'ours/arm', 'arm64 Darwin'", False),
+        (":docker, nil", False),
+    ],
+)
+def test_a_box_for_another_processor_is_not_started(arguments: str, stops: bool) -> None:
+    command = ["ruby", "-r", str(ROOT / "vagrant/box.rb"), "-e", f"Box.require_runnable({arguments})"]
+    done = subprocess.run(command, capture_output=True, text=True)
+    assert (done.returncode, "MESOSCTL_VAGRANT_BOX" in done.stderr) == (int(stops), stops)
