@@ -1,0 +1,87 @@
+"""Records an export of a volume, a backup with volumes, unfinished moves, and a host's notes after a finalized upgrade.
+
+README.md says how to run it.
+"""
+
+from __future__ import annotations
+
+import gzip
+import json
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import yaml
+from record import files, save
+from record_features import DATABASE
+from record_toolkit import PASSPHRASE
+
+from mesosctl import lab
+from mesosctl.polling import wait_until
+
+
+def record(site: lab.Lab, folder: Path, output: Path) -> None:
+    def run(line: str, typed: str = "") -> str:
+        command = [sys.executable, "-m", "mesosctl", *line.split()]
+        return subprocess.check_output(command, cwd=folder, input=typed, text=True)
+
+    def instance(app: str, **state: Any) -> dict[str, Any]:
+        """The app's only instance, once it is in that state."""
+
+        def if_reached() -> dict[str, Any] | None:
+            listed = json.loads(run("api /v2/volumes"))["instances"]
+            return next((one for one in listed if one["app"] == app and state.items() <= one.items()), None)
+
+        reached = wait_until(if_reached, timeout=300, interval=1)
+        assert reached, (app, state)
+        return reached
+
+    def step(resident: dict[str, Any], name: str, **call: Any) -> None:
+        run(f"api -X POST /v2/volumes/{resident['id']}/{name} --data -", json.dumps(call))
+
+    shutil.copy(site.key, folder / "login.key")
+    first, second = (f"{host.name}={host.address}" for host in site.hosts)
+    inventory = {"name": "record", "masters": [first], "agents": [first, second], "ssh": {"key": "login.key"}}
+    (folder / "inventory.yaml").write_text(yaml.safe_dump(inventory))
+    run("hosts trust --yes")
+    run("bootstrap --yes")
+    run("start-cluster")
+    for app in ("/reserved", "/switched"):
+        run("app run -", yaml.safe_dump(DATABASE | {"id": app, "cmd": "echo row >data/rows && exec sleep 10000"}))
+
+    run("volume export /reserved volume.tar --yes")
+    (output / "volume.tar.gz").write_bytes(gzip.compress((folder / "volume.tar").read_bytes(), mtime=0))
+    run("backup volumes.backup --volumes --yes --passphrase env:PASSPHRASE")
+
+    for app in ("/reserved", "/switched"):
+        step(instance(app, ready=True), "move", host="")
+        step(instance(app, move="reserved"), "hold", reason="the move of its volume")
+    stopped = instance("/switched", stopped=True)
+    step(stopped, "switch", incarnation=stopped["incarnation"], agentId=stopped["spare"]["agentId"])
+    step(stopped, "release", reason="")
+    instance("/switched", move="switched", ready=True)
+    run("backup moves.backup --passphrase env:PASSPHRASE")
+    for name in ("volumes.backup", "moves.backup"):
+        shutil.copyfile(folder / name, output / name)
+
+    inventory["mesos"] = {"master": {"flags": {"offer_timeout": "6mins"}}}
+    (folder / "inventory.yaml").write_text(yaml.safe_dump(inventory))
+    run("upgrade --yes")
+    run("upgrade --finalize --yes")
+    (folder / "host").mkdir()
+    archive = site.exec("h1", ["tar", "-cC", "/", "--exclude=*.tar.gz", "var/lib/mesosctl"]).stdout
+    subprocess.run(["tar", "-xC", folder / "host"], input=archive, check=True)
+    save(output / "finalized-host.json.gz", files(folder / "host"))
+
+
+if __name__ == "__main__":
+    folder, output = Path(sys.argv[1]), Path(sys.argv[2])
+    folder.mkdir(parents=True)
+    os.environ |= {"MESOSCTL_STATE": str(folder / "state"), "PASSPHRASE": PASSPHRASE}
+    try:
+        record(lab.up("record", 2, lab.ImageKind.BAKED), folder, output)
+    finally:
+        lab.down("record")
