@@ -9,6 +9,9 @@ from itertools import pairwise
 from pathlib import Path
 from typing import NamedTuple
 
+SHOWN = 5
+"""How many names a message lists before it abbreviates."""
+
 _SPACES = "\u00a0\u2000-\u200a\u202f\u205f\u3000"
 _ZERO_WIDTH = "\u00ad\u200b-\u200f\u202a-\u202e\u2060-\u2064\u2066-\u2069\ufeff"
 _TIME_UNITS = ((86400, "d"), (3600, "h"), (60, "min"), (1, "s"))
@@ -107,6 +110,11 @@ def duration(seconds: float, *, tenths: bool = False) -> str:
 def plural(count: int, word: str) -> str:
     """`1 host`, `2 hosts`."""
     return f"{count} {word}{'' if count == 1 else 's'}"
+
+
+def some(names: Sequence[str], kind: str) -> str:
+    """Names for a message: all of a few, the first of many with their number, e.g. `a, b, … (120 tasks)`."""
+    return ", ".join(names[:SHOWN]) + (f" … ({len(names)} {kind})" if len(names) > SHOWN else "")
 
 
 def host_list(names: Iterable[str], width: int) -> str:

@@ -23,7 +23,7 @@ from mesosctl.inventory import spec_lists
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.settings import nodes
-from mesosctl.settings.problem import Problem
+from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
 from mesosctl.tasks.components import COMPONENTS
@@ -182,13 +182,13 @@ def _walk(node: nodes.Node, path: KeyPath) -> Iterator[tuple[nodes.Mark, KeyPath
             yield from _walk(item, (*path[:-1], f"{path[-1]}[{index}]"))
 
 
-def _path(problem: Problem, places: Places) -> KeyPath:
+def _path(problem: InventoryProblem, places: Places) -> KeyPath:
     """The path of the value that a problem is about."""
     mark = nodes.Mark(problem.line, problem.column)
     return next((path for place, path in reversed(places) if place <= mark), ())
 
 
-def _described(problem: Problem, places: Places) -> str:
+def _described(problem: InventoryProblem, places: Places) -> str:
     """A problem with its variable in front."""
     path = _path(problem, places)
     lines = [f"{_variable(path)}: {printable_line(problem.message)}"]

@@ -11,7 +11,7 @@ from mesosctl.inspection import probe_clients
 from mesosctl.inspection.doctor import Cause
 from mesosctl.inspection.probe_clients import NameProbe, UrlProbe
 from mesosctl.model import Host, Role
-from mesosctl.tasks.refusal import SHOWN
+from mesosctl.text import SHOWN
 
 _URL_FIXES = {
     "task": (

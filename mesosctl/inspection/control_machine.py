@@ -11,8 +11,8 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster
 from mesosctl.model.vault import authorities
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.configuration import configuration_directory
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import authority, identity
 
 
@@ -21,13 +21,13 @@ def question(cluster: Cluster) -> str:
     return script("facts/authorities.sh", {"_conf": configuration_directory(cluster)})
 
 
-def out_of_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Refusal | None:
+def out_of_date(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Problem | None:
     """What this machine lacks, given the hosts' answers to the `question`."""
     trusted = {name: authorities(answer.first("authorities")) for name, answer in answers.items()}
     return authority.out_of_date(cluster, trusted)
 
 
-def misleads(refusal: Refusal | None) -> bool:
+def misleads(refusal: Problem | None) -> bool:
     """Whether the hosts' answers mean nothing. They ask their services with their own passwords, so only a wrong
     inventory matters."""
     return refusal is not None and refusal.id in (authority.CLUSTER_SECURED, identity.OTHER_CLUSTER)

@@ -18,13 +18,13 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.marathon.service import framework
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE, emptied
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import server_data
-from mesosctl.text import host_list, plural
+from mesosctl.text import host_list, plural, some
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"
@@ -42,11 +42,11 @@ class Disaster:
     evidence: str
     fix: str
 
-    def refusal(self, *, may_be_accepted: bool = False) -> Refusal:
-        return Refusal(
+    def refusal(self, *, may_be_accepted: bool = False) -> Problem:
+        return Problem(
             id=self.id,
-            where=host_list(self.hosts, 60),
-            what=f"{self.what}: {self.evidence}",
+            hosts=self.hosts,
+            text=f"{self.what}: {self.evidence}",
             fix=self.fix,
             may_be_accepted=may_be_accepted,
         )

@@ -19,10 +19,11 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.problems import Severity
 from mesosctl.security import vault
 from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
@@ -34,12 +35,11 @@ from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.monitoring.component import UNDELIVERED
-from mesosctl.tasks.refusal import SHOWN
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import server_data
-from mesosctl.text import plural
+from mesosctl.text import SHOWN, plural
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
@@ -151,7 +151,7 @@ def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
 
 
 def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
-    errors = [finding for finding in findings if finding.severity is CheckSeverity.ERROR and finding.check in CHECKS]
+    errors = [finding for finding in findings if finding.severity is Severity.ERROR and finding.check in CHECKS]
     titles = {"ssh": "unreachable", "sudo": "no root access", "clock-skew": "wrong clock", "ports": "port taken"}
     titles |= {"node-ports": "blocked connections", "cgroups": "no control groups", "names": "names do not resolve"}
     titles |= {"proxy": "the proxy refuses the login"}
@@ -237,7 +237,7 @@ def _ending(end: datetime, host: str, fix: str, now: datetime) -> Cause | None:
 def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
     """Servers that are configured for another ensemble than the inventory declares."""
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
-    split = {refusal.where: refusal for refusal in zookeeper_split.refusals(cluster, facts)}
+    split = {name: refusal for refusal in zookeeper_split.refusals(cluster, facts) for name in refusal.hosts}
     for name, host_facts in facts.items():
         peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
@@ -245,7 +245,7 @@ def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
                 id="ensemble",
                 what="split from the ensemble",
                 hosts=(name,),
-                evidence=split[name].what,
+                evidence=split[name].text,
                 fix=split[name].fix,
             )
         elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:

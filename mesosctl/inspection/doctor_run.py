@@ -19,8 +19,8 @@ from mesosctl.inspection.client_ways import ClientWays
 from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import authority, identity
 
 
@@ -86,11 +86,10 @@ def _hostnames(cluster: Cluster, causes: Sequence[Cause]) -> set[str]:
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
-def _cause(refusal: Refusal) -> Cause:
-    hosts = tuple(refusal.where.split(", ")) if refusal.where else ()
+def _cause(refusal: Problem) -> Cause:
     if refusal.id == authority.CLUSTER_SECRETS:
-        return Cause("secrets", "missing secrets", hosts, refusal.what, refusal.fix)
-    return Cause("identity", "the inventory does not match the hosts", hosts, refusal.what, refusal.fix)
+        return Cause("secrets", "missing secrets", refusal.hosts, refusal.text, refusal.fix)
+    return Cause("identity", "the inventory does not match the hosts", refusal.hosts, refusal.text, refusal.fix)
 
 
 def _probes(run: Run, status: ClusterStatus, causes: Sequence[Cause]) -> list[AgentProbe]:

@@ -21,6 +21,7 @@ from mesosctl.inspection import control_machine, disasters
 from mesosctl.inspection.disasters import Disaster
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.polling import wait_until
+from mesosctl.problems import Problem
 from mesosctl.report import HostFailure
 from mesosctl.resources.program import without_comments
 from mesosctl.tasks import certificate_expiry, components
@@ -32,7 +33,6 @@ from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.releases import FORMER_LINK
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import Health, HostStatus, ServiceState
 
 FULL_KIB = 16 * 1024
@@ -48,7 +48,7 @@ class ClusterStatus:
     healths: Mapping[str, Health | None] = field(default_factory=dict)
     """The health of each component, by its key in the JSON document. None if the cluster does not have it, or if not
     all of its hosts were asked."""
-    out_of_date: Refusal | None = None
+    out_of_date: Problem | None = None
     """What this control machine lacks."""
     disasters: tuple[Disaster, ...] = ()
     """Empty unless `with_disasters` has looked for them."""

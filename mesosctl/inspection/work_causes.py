@@ -22,7 +22,7 @@ from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.ports import calls
-from mesosctl.tasks.refusal import SHOWN
+from mesosctl.text import SHOWN
 
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
 """Causes of waiting that one more agent may remove."""

@@ -16,7 +16,7 @@ from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.settings.problem import Severity
+from mesosctl.problems import Severity
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.tasks.sections.ingress import Ingress

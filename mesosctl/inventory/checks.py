@@ -14,8 +14,9 @@ from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Clusterd
+from mesosctl.problems import Severity
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
-from mesosctl.settings.problem import Severity, nearest
+from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring

@@ -15,8 +15,9 @@ from mesosctl.inventory.spec import INVENTORY, elsewhere
 from mesosctl.inventory.spec_lists import with_canonical_keys
 from mesosctl.model import NOTHING, Cluster, learned
 from mesosctl.model.state import ClusterState
+from mesosctl.problems import Severity
 from mesosctl.settings import nodes
-from mesosctl.settings.problem import InvalidInventory, Problem, Severity
+from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
 from mesosctl.text import as_it_looks, invisible_characters
 
@@ -30,7 +31,7 @@ class Loaded:
     """The result of reading an inventory. `cluster` is None if there are errors."""
 
     cluster: Cluster | None
-    problems: tuple[Problem, ...]
+    problems: tuple[InventoryProblem, ...]
     """Errors and warnings, in the file's order."""
     files: tuple[Path, ...] = ()
     """Files that it names: secrets, keys and certificates. They need not exist."""
@@ -38,11 +39,11 @@ class Loaded:
     """The line of each key that it sets."""
 
     @property
-    def errors(self) -> tuple[Problem, ...]:
+    def errors(self) -> tuple[InventoryProblem, ...]:
         return tuple(problem for problem in self.problems if problem.severity is Severity.ERROR)
 
     @property
-    def warnings(self) -> tuple[Problem, ...]:
+    def warnings(self) -> tuple[InventoryProblem, ...]:
         return tuple(problem for problem in self.problems if problem.severity is Severity.WARNING)
 
 
@@ -111,4 +112,4 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
 
 
 def _unreadable(path: Path, message: str) -> Loaded:
-    return Loaded(None, (Problem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))
+    return Loaded(None, (InventoryProblem(severity=Severity.ERROR, file=path, line=0, column=0, message=message),))

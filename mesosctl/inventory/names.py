@@ -6,7 +6,7 @@ from contextlib import suppress
 from ipaddress import IPv4Network, ip_address
 
 from mesosctl.model import Cluster, Role
-from mesosctl.settings.problem import Severity
+from mesosctl.problems import Severity
 from mesosctl.settings.reader import SettingsReader
 
 

@@ -6,9 +6,9 @@ import re
 
 from mesosctl.inventory.spec_lists import LISTS, entry_of_variables
 from mesosctl.inventory.yaml_text import flow
+from mesosctl.problems import Severity
 from mesosctl.settings.host_range import NUMBERS
 from mesosctl.settings.nodes import Mark
-from mesosctl.settings.problem import Severity
 from mesosctl.settings.reader import UnplacedProblem
 
 _SECTION = re.compile(r"\[([\w:.-]+)\]")

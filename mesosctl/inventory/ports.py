@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.settings.problem import Severity
+from mesosctl.problems import Severity
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
 

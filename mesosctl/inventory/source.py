@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from mesosctl.settings.nodes import Mark
-from mesosctl.settings.problem import Problem
+from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
 from mesosctl.text import decoded
 
@@ -44,11 +44,11 @@ class Source:
         if not illegal:
             self.text = text
 
-    def problems(self, findings: Iterable[UnplacedProblem]) -> tuple[Problem, ...]:
+    def problems(self, findings: Iterable[UnplacedProblem]) -> tuple[InventoryProblem, ...]:
         """The findings with file, place and line, in the order of the file."""
         return tuple(sorted((self._problem(f) for f in findings), key=lambda p: (p.line, p.column, p.message)))
 
-    def _problem(self, finding: UnplacedProblem) -> Problem:
+    def _problem(self, finding: UnplacedProblem) -> InventoryProblem:
         line = min(max(finding.mark.line, 1), len(self.lines))
         text = self.lines[line - 1]
         column = min(max(finding.mark.column, 1), len(text) + 1)
@@ -56,7 +56,7 @@ class Source:
             column = len(text) + 1
         shown = self._hidden.get(line, len(text) + 1) - 1
         source, caret = _masked(text[:shown] + (_MASK if shown < len(text) else ""), column - 1)
-        return Problem(
+        return InventoryProblem(
             severity=finding.severity,
             file=self.path,
             line=line,

@@ -10,11 +10,12 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
 from mesosctl.operations.context import Context
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, shared_login
-from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import some
 
 STAGE = Stage("logins", "Logins that the masters accept", ())
 
@@ -53,7 +54,7 @@ def dropped_agents(context: Context) -> list[str]:
     return sorted(known - declared) if logins.agents_have_own(cluster) else []
 
 
-def cut_off_tasks(context: Context) -> list[Refusal]:
+def cut_off_tasks(context: Context) -> list[Problem]:
     """Refuses to cut off connected agents that run tasks. An agent that is dead or empty has nothing to lose."""
     from mesosctl.clients.master import is_of  # most runs ask no API
 
@@ -73,7 +74,9 @@ def cut_off_tasks(context: Context) -> list[Refusal]:
                 f"These tasks would keep running outside the cluster: {some(running, 'tasks')}"
             )
             fix = f"put the host back into the inventory, and run: mesosctl remove {agent.hostname}"
-            refusals.append(Refusal(id="agent-removed", where=agent.hostname, what=what, fix=fix, may_be_accepted=True))
+            refusals.append(
+                Problem(id="agent-removed", hosts=(agent.hostname,), text=what, fix=fix, may_be_accepted=True)
+            )
     return refusals
 
 

@@ -30,10 +30,11 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import package_removals
 from mesosctl.operations.workflow import IMAGES, PARTS
+from mesosctl.problems import Severity
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
 from mesosctl.tasks import apt_key
@@ -179,11 +180,11 @@ class BundleSource:
             fix = MIRROR if result.host in self._need_mirror else "make another bundle: mesosctl bundle create"
             return replace(
                 result,
-                severity=CheckSeverity.ERROR,
+                severity=Severity.ERROR,
                 message=f"the bundle does not match this host: {'; '.join(problems)}",
                 fix=fix,
             )
-        return replace(result, severity=CheckSeverity.OK, message="the bundle has all packages", fix="")
+        return replace(result, severity=Severity.OK, message="the bundle has all packages", fix="")
 
     def steps(self, steps: Sequence[Step]) -> list[Step]:
         """The same steps with the bundle as package source, the upload before them and the images after them."""

@@ -10,9 +10,9 @@ from mesosctl.model import Host, Role
 from mesosctl.operations.base import Precondition
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
+from mesosctl.problems import Problem
 from mesosctl.tasks import STAGES
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import majority
 from mesosctl.text import host_list
 
@@ -54,7 +54,7 @@ def spare_voter(context: Context) -> None:
         if is_running and len(voters) >= 3 and len(voters) - len(silent) <= majority(len(voters)):
             what = f"cannot be reached, so a restart of {component.service} on another host would cost the quorum"
             fix = f"bring it back first. {LOST}"
-            refusals.append(Refusal(id="no-spare-voter", where=host_list(silent, 60), what=what, fix=fix))
+            refusals.append(Problem(id="no-spare-voter", hosts=tuple(silent), text=what, fix=fix))
     refuse(refusals)
 
 
@@ -67,7 +67,7 @@ def quorum_without(leaving: str) -> Precondition:
         if silent and 0 < len(staying) - len(silent) < majority(len(staying)):
             what = f"cannot be reached, so ZooKeeper would have no quorum without {leaving}"
             fix = "bring it back first. If most ZooKeeper servers are permanently lost: mesosctl recover quorum HOST…"
-            refuse([Refusal(id="no-quorum", where=host_list(silent, 60), what=what, fix=fix)])
+            refuse([Problem(id="no-quorum", hosts=tuple(silent), text=what, fix=fix)])
 
     return check
 

@@ -7,14 +7,14 @@ from dataclasses import dataclass
 
 from mesosctl.facts import Facts
 from mesosctl.inspection import proxy_trial
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, proxy, safety
+from mesosctl.inspection.check import CHECKS, CheckResult, proxy, safety
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.operations import package_removals
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import steps_for
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.identity import servers
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.text import host_list, plural
 
 LEFT_TO_THE_RUN = (safety.ID, "lock", "proxy-override")
@@ -59,13 +59,15 @@ def new_hosts_are_fit(context: Context) -> None:
         for result in check_hosts(context).results
         if result.host in (*new_hosts, "") and result.check not in LEFT_TO_THE_RUN
     ]
-    for hosts, warning in _grouped(results, CheckSeverity.WARNING):
+    for hosts, warning in _grouped(results, Severity.WARNING):
         if warning.check not in INSTALLED_BY_BOOTSTRAP:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
-            context.events.warn(f"warning: {hosts or 'the cluster'}: {warning.message} [{warning.check}]{advice}")
+            context.events.warn(
+                f"warning: {host_list(hosts, 60) or 'the cluster'}: {warning.message} [{warning.check}]{advice}"
+            )
     errors = [
-        Refusal(id=error.check, where=hosts, what=error.message, fix=error.fix, may_be_accepted=True)
-        for hosts, error in _grouped(results, CheckSeverity.ERROR)
+        Problem(id=error.check, hosts=hosts, text=error.message, fix=error.fix, may_be_accepted=True)
+        for hosts, error in _grouped(results, Severity.ERROR)
     ]
     refuse(errors, _accepted_checks(context.accepted))
     verdict = "failed, and were accepted" if errors else "passed"
@@ -81,7 +83,7 @@ def _try_proxy_login(context: Context) -> None:
         trials = proxy_trial.gather(run)
     for name, of_host in trials.items():
         if trial := proxy_trial.refused(of_host):
-            refusal = Refusal(id="proxy", where=name, what=trial.message, fix=trial.fix, may_be_accepted=True)
+            refusal = Problem(id="proxy", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
             refuse([refusal], context.accepted)
 
 
@@ -99,7 +101,7 @@ def _accepted_checks(accepted: Collection[str]) -> set[str]:
     return {*accepted, *(check for refusal, check in safety.REPORTED.items() if refusal in accepted)}
 
 
-def _grouped(results: Sequence[CheckResult], severity: CheckSeverity) -> Iterator[tuple[str, CheckResult]]:
+def _grouped(results: Sequence[CheckResult], severity: Severity) -> Iterator[tuple[tuple[str, ...], CheckResult]]:
     """Each distinct result after the list of its hosts, in the order of the checks."""
     for check in CHECKS:
         alike: dict[tuple[str, str], list[CheckResult]] = {}
@@ -107,4 +109,4 @@ def _grouped(results: Sequence[CheckResult], severity: CheckSeverity) -> Iterato
             if result.check == check.id and result.severity is severity:
                 alike.setdefault((result.message, result.fix), []).append(result)
         for group in alike.values():
-            yield host_list([result.host for result in group if result.host], 60), group[0]
+            yield tuple(result.host for result in group if result.host), group[0]

@@ -15,12 +15,12 @@ from mesosctl.model import ProxyUrl
 from mesosctl.operations.base import Outcome, Plan, StepsOperation
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
+from mesosctl.problems import Problem
 from mesosctl.report import Report
 from mesosctl.settings.formats import PROXY_ADDRESS
 from mesosctl.settings.kinds import Wrong
 from mesosctl.tasks import Stage
 from mesosctl.tasks.proxy import tools
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.text import host_list
 
 STEP = Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources)
@@ -60,7 +60,7 @@ class SetProxy(StepsOperation):
             run.gather()
             trials = list(grouped(proxy_trial.gather(run)))
         refusals = [
-            Refusal("proxy-login", hosts, trial.message, trial.fix, may_be_accepted=True)
+            Problem("proxy-login", hosts, trial.message, trial.fix, may_be_accepted=True)
             for hosts, trial in trials
             if trial.result is TrialResult.REFUSED
         ]
@@ -124,14 +124,16 @@ def explain_failures(context: Context, report: Report) -> None:
             report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)
 
 
-def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[str, Finding]]:
+def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
     """Each distinct finding after the list of its hosts."""
     hosts: dict[Finding, list[str]] = {}
     for name, findings in by_host.items():
         for finding in findings:
             hosts.setdefault(finding, []).append(name)
-    return ((host_list(names, 60), finding) for finding, names in hosts.items())
+    return ((tuple(names), finding) for finding, names in hosts.items())
 
 
-def _warn(context: Context, hosts: str, finding: ProxyTrial | ProxyOverride) -> None:
-    context.events.warn(f"warning: {hosts}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else ""))
+def _warn(context: Context, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
+    context.events.warn(
+        f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
+    )

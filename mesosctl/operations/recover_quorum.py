@@ -30,9 +30,9 @@ from mesosctl.operations.context import Context, expect
 from mesosctl.operations.orphaned_workloads import Losses
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.refusals import refuse
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.tasks import components, lost_hosts, safety_checks
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper.members import server_data
@@ -177,7 +177,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
                 fix=f"bring it back, or list it too: mesosctl recover quorum {' '.join([*self.lost(), *silent])}",
             )
 
-    def _signs_of_life(self, context: Context) -> list[Refusal]:
+    def _signs_of_life(self, context: Context) -> list[Problem]:
         """A refusal for each lost host that this machine or another host still reaches."""
         witnesses: dict[str, list[str]] = {host.name: [] for host in self._lost}
         logins = context.on(*self._lost).log_in(context.connect(context.cluster))
@@ -195,13 +195,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
                 witnesses[reached].append(name)
         fix = "switch it off, or start its ZooKeeper to regain the quorum. Two ensembles would both run the apps"
         refusals = [
-            Refusal("host-not-lost", name, f"it can still be reached from {host_list(reaching, 60)}", fix)
+            Problem("host-not-lost", (name,), f"it can still be reached from {host_list(reaching, 60)}", fix)
             for name, reaching in witnesses.items()
             if reaching
         ]
         if not refusals and (serving := [host.name for host in disasters.serving(context.cluster, context.facts)]):
             what = "its ZooKeeper is part of a quorum, so it still reaches one of the others"
-            return [Refusal("host-not-lost", host_list(serving, 60), what, "mesosctl status shows the ensemble")]
+            return [Problem("host-not-lost", tuple(serving), what, "mesosctl status shows the ensemble")]
         return refusals
 
 

@@ -11,7 +11,7 @@ from mesosctl.model import Role
 from mesosctl.operations import services, workflow
 from mesosctl.operations.context import Context, expect
 from mesosctl.resources.program import APPLY
-from mesosctl.tasks.refusal import some
+from mesosctl.text import some
 
 BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
 """Stages of `start-cluster`."""

@@ -27,13 +27,13 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.workloads_at_risk import at_stake
+from mesosctl.problems import Problem
 from mesosctl.report import Report
 from mesosctl.resources.program import STATE_DIR, Mode, entry_words
 from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
 from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.tools import KEPT
 from mesosctl.text import host_list
@@ -88,7 +88,7 @@ class Reset(Operation[ResetPlan, Outcome]):
         return Outcome(report=report)
 
 
-def _orphaned_tasks(context: Context) -> list[Refusal]:
+def _orphaned_tasks(context: Context) -> list[Problem]:
     """The data of all ZooKeeper servers are the whole cluster's, also that of the hosts which --limit leaves out."""
     cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -106,7 +106,7 @@ def _orphaned_tasks(context: Context) -> list[Refusal]:
         return []
     what = f"this would delete all apps, although their tasks or volumes on {host_list(in_use, 60)} would stay"
     fix = "reset the whole cluster, or move the server to another host: mesosctl replace HOST NEW=ADDRESS"
-    return [Refusal("last-server", host_list(servers, 60), what, fix, may_be_accepted=True)]
+    return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
 
 
 def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:

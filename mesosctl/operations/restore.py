@@ -24,8 +24,8 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
-from mesosctl.tasks.refusal import some
 from mesosctl.tasks.safety_checks import zookeeper_state
+from mesosctl.text import some
 from mesosctl.transport import TransportError
 
 LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"

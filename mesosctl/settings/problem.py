@@ -4,24 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from enum import StrEnum
 from pathlib import Path
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
+from mesosctl.problems import Severity
 from mesosctl.text import printable_line
 
 WIDTH = 160
 """Characters of a source line that are shown; longer lines are cut around the caret."""
 
 
-class Severity(StrEnum):
-    ERROR = "error"
-    WARNING = "warning"
-
-
 @frozen(kw_only=True)
-class Problem:
+class InventoryProblem:
     """An error or a warning at a place in a file."""
 
     severity: Severity
@@ -69,7 +64,7 @@ class Problem:
 class InvalidInventory(InventoryError):
     """An inventory with at least one error. `problems` holds all errors and warnings in the file's order."""
 
-    def __init__(self, file: Path, problems: Iterable[Problem]) -> None:
+    def __init__(self, file: Path, problems: Iterable[InventoryProblem]) -> None:
         self.problems = tuple(problems)
         count = sum(problem.severity is Severity.ERROR for problem in self.problems)
         details = "\n".join(str(p) for p in self.problems if p.severity is Severity.ERROR)

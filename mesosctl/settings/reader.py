@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from mesosctl.frozen import frozen
+from mesosctl.problems import Severity
 from mesosctl.settings.nodes import Mark, Scalar
-from mesosctl.settings.problem import Severity
 
 KeyPath = tuple[str, ...]
 ANY = "*"

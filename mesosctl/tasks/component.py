@@ -13,8 +13,8 @@ from collections.abc import Callable, Iterable
 from mesosctl.facts import Facts
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.runtime_programs import RuntimeProgram
 from mesosctl.tasks.status import Probe
 
@@ -74,7 +74,7 @@ class Component:
     open_to_all: Callable[[Cluster, Host], str] = lambda cluster, host: ""
     """What everyone who can connect to its first port may do without a password: "run commands as root". "" if
     nothing can be changed that way."""
-    refusals: Callable[[Cluster, Host, Facts], Iterable[Refusal]] = lambda cluster, host, facts: ()
+    refusals: Callable[[Cluster, Host, Facts], Iterable[Problem]] = lambda cluster, host, facts: ()
     """The reasons why a host cannot have what the component needs. Checked on every host."""
     removed_by: tuple[str, ...]
     """The modules, by their names in `STAGES`, that remove it from a host which has lost the role. Ansible needs

@@ -116,7 +116,7 @@ def refused(lab: Lab, made: Cluster) -> dict[str, str]:
 
 def judged(made: Cluster, its: Facts) -> dict[str, str]:
     everything = {host.name: assumed("debian") for host in made.hosts} | {"h1": its}
-    return {refusal.id: refusal.what for refusal in safety_checks.refusals(made, everything)}
+    return {refusal.id: refusal.text for refusal in safety_checks.refusals(made, everything)}
 
 
 def changes(made: Cluster) -> dict[str, Cluster]:

@@ -12,7 +12,7 @@ from pathlib import Path
 import mesosctl
 
 CALLS = {
-    "refusal": ("Refusal", "AgentChange"),
+    "refusal": ("Problem", "AgentChange"),
     "check": ("Check",),
     "stage": ("Stage",),
     "cause": ("Cause", "HostFailure", "TransportError", "cause"),
@@ -42,7 +42,7 @@ VARIABLES = {
     "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
 }
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""
-ENUMS = ("Status", "EnsembleVerdict", "CheckSeverity", "Severity", "State", "Way")
+ENUMS = ("Status", "EnsembleVerdict", "Severity", "State", "Way")
 """Their values are the words for a status."""
 WORDS = ("auto", "follower", "leader", "missing")
 """Promised too, but defined in no one place, so any use counts."""

@@ -34,8 +34,7 @@ from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
-from mesosctl.tasks.refusal import some
-from mesosctl.text import plural
+from mesosctl.text import plural, some
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session

@@ -106,7 +106,7 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
 
 def _out_of_date(status: ClusterStatus) -> Iterator[str]:
     if refusal := status.out_of_date:
-        yield click.style(refusal.what[0].upper() + refusal.what[1:], fg="yellow", bold=True)
+        yield click.style(refusal.text[0].upper() + refusal.text[1:], fg="yellow", bold=True)
         yield f"  → {refusal.fix}"
 
 

@@ -27,12 +27,13 @@ from mesosctl.cli.common import (
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, repair
+from mesosctl.inspection.check import CHECKS, CheckResult, repair
 from mesosctl.operations.base import StepsOperation
 from mesosctl.operations.preflight import check_hosts
+from mesosctl.problems import Severity
 from mesosctl.text import host_list, plural
 
-COLOURS = {CheckSeverity.OK: "green", CheckSeverity.WARNING: "yellow", CheckSeverity.ERROR: "red"}
+COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
 
 
 @click.command(short_help="Run preflight checks on the hosts; changes nothing.")
@@ -80,7 +81,7 @@ def _hosts(findings: Sequence[CheckResult]) -> list[str]:
 
 
 def _passed(findings: Sequence[CheckResult]) -> bool:
-    return all(finding.severity is not CheckSeverity.ERROR for finding in findings)
+    return all(finding.severity is not Severity.ERROR for finding in findings)
 
 
 def _document(session: Session, findings: Sequence[CheckResult]) -> dict[str, object]:
@@ -95,13 +96,13 @@ def _show(session: Session, findings: Sequence[CheckResult]) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
     for line in _lines(findings, width, verbose=session.options.verbose):
         click.echo(line)
-    counts = {severity: sum(finding.severity is severity for finding in findings) for severity in CheckSeverity}
-    if counts[CheckSeverity.OK] < len(findings):
+    counts = {severity: sum(finding.severity is severity for finding in findings) for severity in Severity}
+    if counts[Severity.OK] < len(findings):
         click.echo("\nFor more about a check: mesosctl explain ID")
     hosts = len(_hosts(findings))
     word, colour = ("passed", "green") if _passed(findings) else ("failed", "red")
     verdict = click.style(word, fg=colour, bold=True)
-    told = f"{plural(counts[CheckSeverity.ERROR], 'error')}, {plural(counts[CheckSeverity.WARNING], 'warning')}"
+    told = f"{plural(counts[Severity.ERROR], 'error')}, {plural(counts[Severity.WARNING], 'warning')}"
     click.echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
 
 
@@ -110,14 +111,14 @@ def _lines(findings: Sequence[CheckResult], width: int, *, verbose: bool) -> Ite
     `verbose`."""
     for item in CHECKS:
         of_check = [finding for finding in findings if finding.check == item.id]
-        groups: dict[tuple[CheckSeverity, str, str], list[str]] = {}
+        groups: dict[tuple[Severity, str, str], list[str]] = {}
         for finding in of_check:
             groups.setdefault((finding.severity, finding.message, finding.fix), []).append(finding.host)
-        fine = [finding.host for finding in of_check if finding.severity is CheckSeverity.OK]
+        fine = [finding.host for finding in of_check if finding.severity is Severity.OK]
         if fine and not verbose:
-            yield _line(CheckSeverity.OK, item.id, host_list(dict.fromkeys(fine), width - 27) or "the cluster")
+            yield _line(Severity.OK, item.id, host_list(dict.fromkeys(fine), width - 27) or "the cluster")
         for (severity, message, fix), hosts in groups.items():
-            if severity is CheckSeverity.OK and not verbose:
+            if severity is Severity.OK and not verbose:
                 continue
             where = host_list(hosts, width // 2) if any(hosts) else "the cluster"
             yield from _wrapped(_line(severity, item.id, f"{where}: "), message, width)
@@ -125,7 +126,7 @@ def _lines(findings: Sequence[CheckResult], width: int, *, verbose: bool) -> Ite
                 yield from _wrapped(" " * 25 + "→ ", fix, width)
 
 
-def _line(severity: CheckSeverity, check_id: str, text: str) -> str:
+def _line(severity: Severity, check_id: str, text: str) -> str:
     return f"{click.style(f'{severity:<8}', fg=COLOURS[severity])} {check_id:<15} {text}"
 
 

@@ -191,8 +191,8 @@ def _print_overrides(by_host: Mapping[str, Sequence[ProxyOverride]]) -> None:
         _print_finding(hosts, override, "red")
 
 
-def _print_finding(hosts: str, finding: ProxyTrial | ProxyOverride, colour: str) -> None:
-    click.echo(click.style(f"{hosts}: {finding.message}", fg=colour))
+def _print_finding(hosts: Sequence[str], finding: ProxyTrial | ProxyOverride, colour: str) -> None:
+    click.echo(click.style(f"{host_list(hosts, 60)}: {finding.message}", fg=colour))
     if finding.fix:
         click.echo(f"  → {finding.fix}")
 

@@ -8,18 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from enum import StrEnum
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-
-
-class CheckSeverity(StrEnum):
-    OK = "ok"
-    WARNING = "warning"
-    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
-    ERROR = "error"
-    """The cluster will not work."""
+from mesosctl.problems import Severity
 
 
 @dataclass(frozen=True, slots=True)
@@ -82,7 +74,7 @@ class CheckResult:
     """Id of the check."""
     host: str
     """Name of the host, "" for what concerns the cluster as a whole."""
-    severity: CheckSeverity
+    severity: Severity
     message: str
     fix: str = ""
     """How to fix the problem."""
@@ -105,10 +97,10 @@ class HostView:
         return self.everyone[self.host.name]
 
     def ok(self, check: str, message: str) -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=CheckSeverity.OK, message=message)
+        return CheckResult(check=check, host=self.host.name, severity=Severity.OK, message=message)
 
     def warning(self, check: str, message: str, fix: str = "") -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=CheckSeverity.WARNING, message=message, fix=fix)
+        return CheckResult(check=check, host=self.host.name, severity=Severity.WARNING, message=message, fix=fix)
 
     def error(self, check: str, message: str, fix: str = "") -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=CheckSeverity.ERROR, message=message, fix=fix)
+        return CheckResult(check=check, host=self.host.name, severity=Severity.ERROR, message=message, fix=fix)

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.model import Role
 from mesosctl.tasks.docker import bridge
-from mesosctl.tasks.refusal import some
 from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, OWN_ADDRESS, binds_address, foreign_address
+from mesosctl.text import some
 
 
 def findings(view: HostView) -> Iterator[CheckResult]:

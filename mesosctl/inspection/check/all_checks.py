@@ -11,7 +11,6 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import (
     CHECKS,
     CheckResult,
-    CheckSeverity,
     HostView,
     addresses,
     defaults,
@@ -25,6 +24,7 @@ from mesosctl.inspection.check import (
 )
 from mesosctl.inspection.check import host as host_checks
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Severity
 from mesosctl.report import HostFailure
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
@@ -70,12 +70,12 @@ def _authentication(cluster: Cluster) -> CheckResult:
         risks.append(f"anyone who can connect to {any_port} can {action}")
     if not risks:
         message = "every service requires a password for changes"
-        return CheckResult(check="authentication", host="", severity=CheckSeverity.OK, message=message)
+        return CheckResult(check="authentication", host="", severity=Severity.OK, message=message)
     scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
     return CheckResult(
         check="authentication",
         host="",
-        severity=CheckSeverity.WARNING,
+        severity=Severity.WARNING,
         message=f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
         fix="let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
     )
@@ -87,12 +87,12 @@ def _volume_trash(cluster: Cluster) -> Iterator[CheckResult]:
         return
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
-        yield CheckResult(check="volume-trash", host="", severity=CheckSeverity.OK, message=message)
+        yield CheckResult(check="volume-trash", host="", severity=Severity.OK, message=message)
         return
     yield CheckResult(
         check="volume-trash",
         host="",
-        severity=CheckSeverity.WARNING,
+        severity=Severity.WARNING,
         message="agents delete a persistent volume immediately when its app is destroyed",
         fix="add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
     )
@@ -106,11 +106,11 @@ def _either(words: Sequence[str]) -> str:
 def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
     sudo_failed = failure.cause.startswith("sudo")
     if sudo_failed:
-        yield CheckResult(check="ssh", host=host.name, severity=CheckSeverity.OK, message="logged in")
+        yield CheckResult(check="ssh", host=host.name, severity=Severity.OK, message="logged in")
     yield CheckResult(
         check="sudo" if sudo_failed else "ssh",
         host=host.name,
-        severity=CheckSeverity.ERROR,
+        severity=Severity.ERROR,
         message=f"{failure.cause}: {failure.message}",
         fix=failure.fix,
     )

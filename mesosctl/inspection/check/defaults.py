@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.inventory.editions import LATEST
 from mesosctl.model import Cluster, Role, origins
+from mesosctl.problems import Severity
 
 
 def findings(cluster: Cluster) -> Iterator[CheckResult]:
@@ -26,7 +27,7 @@ def findings(cluster: Cluster) -> Iterator[CheckResult]:
     yield CheckResult(
         check="defaults",
         host="",
-        severity=CheckSeverity.WARNING,
+        severity=Severity.WARNING,
         message=f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
         fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
         f"docs/inventory.md#defaults says what that changes{more}",
@@ -34,4 +35,4 @@ def findings(cluster: Cluster) -> Iterator[CheckResult]:
 
 
 def _passed(message: str) -> CheckResult:
-    return CheckResult(check="defaults", host="", severity=CheckSeverity.OK, message=message)
+    return CheckResult(check="defaults", host="", severity=Severity.OK, message=message)

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, CheckSeverity, HostView
+from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.problems import Severity
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
 from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
@@ -13,7 +14,7 @@ from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
 def findings(view: HostView) -> Iterator[CheckResult]:
     exposed = [_exposed(view, exposure) for exposure in exposures(view.cluster, view.host, view.facts)]
     for result in _admits_the_cluster(view):
-        if not exposed or result.severity is not CheckSeverity.OK:
+        if not exposed or result.severity is not Severity.OK:
             yield result
     yield from exposed
 

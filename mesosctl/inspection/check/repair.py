@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterable, Mapping
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Host, SelinuxMode
+from mesosctl.problems import Severity
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, hosts_file, selinux, tools
 from mesosctl.tasks.common import TIME_SERVICES
@@ -22,7 +23,7 @@ def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[CheckR
     """A step that repairs these findings as far as possible, or None."""
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:
-        if finding.severity is not CheckSeverity.OK and finding.check in _REPAIRS and finding.host in facts:
+        if finding.severity is not Severity.OK and finding.check in _REPAIRS and finding.host in facts:
             resources = _REPAIRS[finding.check](cluster, cluster.host(finding.host), facts[finding.host])
             repairs.setdefault(finding.host, []).extend(resources)
     if not any(repairs.values()):

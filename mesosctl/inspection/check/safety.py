@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster
+from mesosctl.problems import Severity
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import identity
 
@@ -28,24 +29,22 @@ def findings(
 
     `others` are the findings of the other checks, `unchecked` the facts of hosts that are not checked themselves.
     """
-    errors = {(finding.check, finding.host) for finding in others if finding.severity is CheckSeverity.ERROR}
+    errors = {(finding.check, finding.host) for finding in others if finding.severity is Severity.ERROR}
     refused: set[str] = set()
     everyone = {**unchecked, **facts}
     # What the other checks would say about another cluster's hosts misleads.
     refusals = identity.refusals(cluster, everyone) or safety_checks.refusals(cluster, everyone, in_steps=not unchecked)
     for refusal in refusals:
-        names = _hosts(cluster, refusal.where)
-        for name in names or [""]:
+        for name in refusal.hosts or [""]:
             refused.add(name)
             if (REPORTED.get(refusal.id), name) in errors:
                 continue
-            message = refusal.what if names or not refusal.where else f"{refusal.where}: {refusal.what}"
             override = f"; to do it anyway: bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
             yield CheckResult(
                 check=ID,
                 host=name,
-                severity=CheckSeverity.ERROR,
-                message=message,
+                severity=Severity.ERROR,
+                message=refusal.text,
                 fix=refusal.fix + override,
                 refusal=refusal.id,
             )
@@ -54,11 +53,5 @@ def findings(
     for host in cluster.hosts:
         if host.name in facts and host.name not in refused:
             yield CheckResult(
-                check=ID, host=host.name, severity=CheckSeverity.OK, message="no safety check refuses bootstrap"
+                check=ID, host=host.name, severity=Severity.OK, message="no safety check refuses bootstrap"
             )
-
-
-def _hosts(cluster: Cluster, where: str) -> list[str]:
-    """The hosts that a refusal names, separated by commas. Empty if it names anything else."""
-    names = where.split(", ")
-    return names if all(cluster.has_host(name) for name in names) else []

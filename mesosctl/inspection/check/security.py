@@ -6,9 +6,10 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Hardening, Role
 from mesosctl.model.vault import OPERATOR
+from mesosctl.problems import Severity
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import logins
 from mesosctl.text import host_list
@@ -33,10 +34,10 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResu
         ("agent-secrets", _agent_credentials(cluster, facts), "agent-only hosts hold nothing but their own identity"),
     ):
         results = [
-            CheckResult(check=check, host="", severity=CheckSeverity.WARNING, message=gap.message, fix=gap.fix)
+            CheckResult(check=check, host="", severity=Severity.WARNING, message=gap.message, fix=gap.fix)
             for gap in gaps
         ]
-        yield from results or [CheckResult(check=check, host="", severity=CheckSeverity.OK, message=otherwise)]
+        yield from results or [CheckResult(check=check, host="", severity=Severity.OK, message=otherwise)]
 
 
 def _opt_in(key: str, value: str = "true") -> str:

@@ -21,7 +21,7 @@ from mesosctl.inspection.apps.secrets import unavailable
 from mesosctl.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
 from mesosctl.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.operations.refusals import SafetyRefusal
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 
 BUNDLED = "mesosctl"
 """The `buildref` of the Marathon that mesosctl ships."""
@@ -112,9 +112,10 @@ def finding_text(finding: Finding) -> str:
     return finding.message if finding.field in ("", "/") else f"{finding.field}: {finding.message}"
 
 
-def _acceptable(mistake: Finding, sources: Mapping[str, str]) -> Refusal:
-    where = ": ".join(filter(None, (sources.get(mistake.id), mistake.id)))
-    return Refusal(mistake.code, where, finding_text(mistake), mistake.fix or "correct it", may_be_accepted=True)
+def _acceptable(mistake: Finding, sources: Mapping[str, str]) -> Problem:
+    text = ": ".join(filter(None, (sources.get(mistake.id), mistake.id, finding_text(mistake))))
+    apps = (mistake.id,) if mistake.id else ()
+    return Problem(mistake.code, (), text, mistake.fix or "correct it", apps=apps, may_be_accepted=True)
 
 
 def _without_the_server(connection: ClusterConnection, change: Change) -> Verdict:

@@ -32,9 +32,8 @@ from mesosctl.operations.backup.revisions import Revision
 from mesosctl.private_files import keep_copy, state_folder, write_private
 from mesosctl.report import new_run_id
 from mesosctl.security import users, vault
-from mesosctl.tasks.refusal import some
 from mesosctl.tasks.ssh_keys import key_of
-from mesosctl.text import plural
+from mesosctl.text import plural, some
 
 MAX_FILE = 1024 * 1024
 """Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""

@@ -27,7 +27,7 @@ from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_v
 from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.volumes import measured_holdings
 from mesosctl.polling import retry
-from mesosctl.tasks.refusal import some
+from mesosctl.text import some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0

@@ -21,8 +21,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.tasks.refusal import SHOWN, some
-from mesosctl.text import plural
+from mesosctl.text import SHOWN, plural, some
 
 SETTLE_SECONDS = 180.0
 """How long apps may take to work again: a leader may have to be elected, and tasks replaced."""

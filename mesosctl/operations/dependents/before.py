@@ -20,13 +20,13 @@ from mesosctl.operations.base import Impact
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
+from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import task_user
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.text import host_list
 
@@ -75,8 +75,9 @@ class Loss(NamedTuple):
         more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         return f"{self.withdrawal.what}: {', '.join(names[:_SHOWN])}{more}"
 
-    def refusal(self) -> Refusal:
-        return Refusal(id=self.withdrawal.id, where="", what=str(self), fix=self.withdrawal.fix, may_be_accepted=True)
+    def refusal(self) -> Problem:
+        apps = tuple(dependent.id for dependent in self.dependents)
+        return Problem(self.withdrawal.id, (), str(self), self.withdrawal.fix, apps=apps, may_be_accepted=True)
 
 
 def _uses_names(dependent: Dependent) -> bool:

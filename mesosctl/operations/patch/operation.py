@@ -16,7 +16,7 @@ from mesosctl.operations.patch import batches, needs, planning, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.operations.refusals import refuse
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 from mesosctl.tasks.status import HostStatus
 from mesosctl.text import host_list, plural
 
@@ -128,7 +128,7 @@ def _refuse_broken_servers(statuses: Mapping[str, HostStatus]) -> None:
     if broken := [name for name, host in statuses.items() if not status.works(host)]:
         what = "is not working, so the cluster may not survive the reboot of another server"
         fix = "repair it first: `mesosctl doctor` says how"
-        refuse([Refusal(id="server-down", where=", ".join(broken), what=what, fix=fix)])
+        refuse([Problem(id="server-down", hosts=tuple(broken), text=what, fix=fix)])
 
 
 def _servers(context: Context) -> list[Host]:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.model import Host, Role
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 from mesosctl.tasks.status import HostStatus
 
 
@@ -26,23 +26,24 @@ class Turn:
         """The apps and pods that have an instance which can only run here."""
         return [move.app for move in self.moves.moves if move.killed and move.is_pinned] if self.moves else []
 
-    def refusals(self) -> Iterator[Refusal]:
+    def refusals(self) -> Iterator[Problem]:
         if self.needs.unread:
-            yield Refusal(
+            yield Problem(
                 id="updates-unknown",
-                where=self.host.name,
-                what=f"cannot find out which updates there are: {self.needs.unread}",
+                hosts=(self.host.name,),
+                text=f"cannot find out which updates there are: {self.needs.unread}",
                 fix="repair its package sources or the proxy; `mesosctl check` tests both",
                 may_be_accepted=True,
             )
         homeless = [move for move in self.moves.moves if move.killed and not move.is_pinned] if self.moves else []
         if homeless:
-            yield Refusal(
+            yield Problem(
                 id="no-room",
-                where=self.host.name,
-                what="tasks would fit nowhere while it reboots: "
+                hosts=(self.host.name,),
+                text="tasks would fit nowhere while it reboots: "
                 + "; ".join(f"{move.app} ({move.reason})" for move in homeless),
                 fix="add an agent or scale these apps down; or accept that those tasks are down until the host is back",
+                apps=tuple(move.app for move in homeless),
                 may_be_accepted=True,
             )
 

@@ -18,12 +18,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.problems import Problem
 from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource
 from mesosctl.settings import formats
 from mesosctl.tasks.docker import bridge, daemon_json, restart
 from mesosctl.tasks.docker.repository import source
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.templates.filters import sh
 
 SETTING = "registry-mirrors"
@@ -70,14 +70,14 @@ def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
     return [command]
 
 
-def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, host: str, facts: Facts) -> Iterator[Problem]:
     engine = facts.docker_engine
     if (cluster.docker.mirrors or engine.own_mirrors is not None) and (mistake := _unreadable(engine)):
         what = f"the registry mirrors cannot be changed, because {engine.config} is not valid: {mistake}"
-        yield Refusal("docker-mirrors", host, what, "repair that file; Docker would not start again with it")
+        yield Problem("docker-mirrors", (host,), what, "repair that file; Docker would not start again with it")
     if cluster.docker.mirrors and engine.has_mirror_flag:
         what = f"Docker has --registry-mirror on its command line, and would not start with mirrors in {engine.config}"
-        yield Refusal("docker-mirrors", host, what, "move that mirror from Docker's options to docker.mirrors")
+        yield Problem("docker-mirrors", (host,), what, "move that mirror from Docker's options to docker.mirrors")
 
 
 def _unreadable(engine: DockerFacts) -> str:

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import ingress_principal
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Packages, Resource, Service, ServiceRemoved
 from mesosctl.tasks import ports, runtime_programs
 from mesosctl.tasks.common import endpoint
@@ -21,7 +22,6 @@ from mesosctl.tasks.local_http import get
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy_url import environment
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
 
@@ -162,11 +162,11 @@ def can_run_haproxy(facts: Facts) -> bool:
     return facts.init == "systemd" and not (release and int(release[0]) < oldest)
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     if host.has(Role.INGRESS) and not can_run_haproxy(facts):
-        yield Refusal(
+        yield Problem(
             "ingress-system",
-            host.name,
+            (host.name,),
             "the ingress needs systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later",
             "remove the role ingress from this host",
         )

@@ -17,7 +17,6 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
 from mesosctl.tasks.mesos.configuration import agent_flags
-from mesosctl.tasks.refusal import some
 
 DETECTED = ("cpus", "mem", "disk", "ports")
 """Resources that an agent detects if they are not set."""
@@ -34,7 +33,7 @@ class Changes:
     other: list[str] = field(default_factory=list)
 
 
-def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str, str, str]]:
+def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[tuple[str, ...], str, str]]:
     """The agents that would refuse to start with the declared settings: their names, the differences, and what to
     do."""
     groups: dict[tuple[str, str], list[str]] = {}
@@ -42,7 +41,7 @@ def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[str,
         if host.name in facts and (objection := _objection(cluster, host, facts[host.name])):
             groups.setdefault(objection, []).append(host.name)
     for (what, fix), names in groups.items():
-        yield some(names, "agents"), what, fix
+        yield tuple(names), what, fix
 
 
 def _objection(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, str] | None:

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.distribution import Clusterd, MesosPackages
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 
 SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
 """The releases with apt for which Clusterd's build declares dependencies."""
@@ -43,16 +43,16 @@ def runs_on(cluster: Cluster, facts: Facts) -> bool:
     return source.is_clusterd if isinstance(source, MesosPackages) else source == "preinstalled" and facts.clusterd
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """A source of apt that does not exist would break every `apt-get update` on the host."""
     source = cluster.distribution
     if not isinstance(source, Clusterd) or source.mirror != Clusterd().mirror or facts.package_manager != "apt":
         return
     if facts.os_version not in SYSTEMS.get(facts.os_id, ()) and not facts.mesos.present.get("mesos-master"):
         known = " and ".join(f"{name.title()} {', '.join(releases)}" for name, releases in SYSTEMS.items())
-        yield Refusal(
+        yield Problem(
             "clusterd-system",
-            host.name,
+            (host.name,),
             f"no packages of Clusterd are known for {facts.os_id} {facts.os_version}, only for {known}",
             "use one of these systems, or set distribution.mirror to a repository with your own build",
             may_be_accepted=True,

@@ -8,10 +8,10 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Tarball
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Archive, Command, File, Packages, Resource, Service
 from mesosctl.tasks.monitoring import access
 from mesosctl.tasks.proxy_url import environment
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.zookeeper.package import archive_file
 from mesosctl.templates import render
@@ -54,7 +54,7 @@ EXPORTER = Software("prometheus-node-exporter", "/opt/node_exporter", "node_expo
 ALERTMANAGER = Software("prometheus-alertmanager", "/opt/alertmanager", "alertmanager")
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     if not cluster.with_role(Role.MONITORING):
         return
     declared = cluster.settings(Monitoring)
@@ -66,32 +66,32 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
         releases["monitoring.alertmanager"] = declared.alertmanager
     missing = [key for key, tarball in releases.items() if not tarball]
     if missing and facts.package_manager != "apt":
-        yield Refusal(
+        yield Problem(
             "monitoring-package",
-            host.name,
+            (host.name,),
             f"there are no packages of Prometheus for {facts.os_id or 'this system'}",
             f"set these in the inventory: {' and '.join(missing)}, each with location and sha256",
         )
     if access.password(cluster) and not declared.node_exporter and is_before(facts, debian=11, ubuntu=22):
-        yield Refusal(
+        yield Problem(
             "monitoring-package",
-            host.name,
+            (host.name,),
             f"the node exporter of {facts.os_id} {facts.os_version} has no TLS",
             "set monitoring.node_exporter and monitoring.prometheus to newer releases",
         )
     # Logins came with version 0.22, and TLS between Alertmanagers with 0.24.
     is_too_old = is_before(facts, debian=12, ubuntu=23 if access.gossips(cluster) else 22)
     if sends_alerts and not declared.alertmanager and is_too_old:
-        yield Refusal(
+        yield Problem(
             "monitoring-package",
-            host.name,
+            (host.name,),
             f"the Alertmanager of {facts.os_id} {facts.os_version} is too old to be protected",
             "set monitoring.alertmanager to a release of version 0.24 or newer",
         )
     if facts.init != "systemd":
-        yield Refusal(
+        yield Problem(
             "monitoring-systemd",
-            host.name,
+            (host.name,),
             "monitoring needs systemd, which the host does not run",
             "remove the role monitoring from all hosts, or remove this host from the inventory",
         )

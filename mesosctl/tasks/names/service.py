@@ -17,6 +17,7 @@ from mesosctl.marathon_model.names_trouble import NamesTrouble
 from mesosctl.model import Cluster, FirewallMode, Host, Names, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import NAMES
+from mesosctl.problems import Problem
 from mesosctl.resources.types import (
     Block,
     Command,
@@ -34,7 +35,6 @@ from mesosctl.tasks.ingress.service import can_run_haproxy, haproxy_package
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy_url import environment
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
 
@@ -204,16 +204,16 @@ def _login(cluster: Cluster) -> str:
     return f"{NAMES}:{cluster.vault.derived_passwords(NAMES)[0]}" if cluster.vault and has_logins else ""
 
 
-def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     if not host.has(Role.NAMES):
         return
     if not can_run_haproxy(facts):
         what = "names need systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later"
-        yield Refusal("names-system", host.name, what, "set names.enabled to false")
+        yield Problem("names-system", (host.name,), what, "set names.enabled to false")
     if what := network_conflict(cluster, facts):
-        yield Refusal("names-network", host.name, what, "set names.network to a network that the hosts do not use")
+        yield Problem("names-network", (host.name,), what, "set names.network to a network that the hosts do not use")
     if what := port_conflict(cluster, facts):
-        yield Refusal("port-foreign", host.name, what, PORT_ADVICE)
+        yield Problem("port-foreign", (host.name,), what, PORT_ADVICE)
 
 
 def port_conflict(cluster: Cluster, facts: Facts) -> str:

@@ -6,8 +6,8 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
+from mesosctl.problems import Problem
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import (
     agents,
     disks,
@@ -28,7 +28,7 @@ from mesosctl.tasks.safety_checks import (
 )
 from mesosctl.tasks.zookeeper import members
 
-__all__ = ["Refusal", "refusals", "reset"]
+__all__ = ["refusals", "reset"]
 
 CHECKS = (
     software,
@@ -47,7 +47,7 @@ CHECKS = (
 )
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = False) -> list[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = False) -> list[Problem]:
     """The refusals for this inventory, given the hosts' facts by host name; unreachable hosts are missing.
 
     `in_steps`: the run changes ZooKeeper's members one at a time, so that only the first of these changes counts.

@@ -12,12 +12,12 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos import agent_identity, tarball
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
-from mesosctl.tasks.refusal import Refusal, some
-from mesosctl.text import plural
+from mesosctl.text import plural, some
 
 DRAIN = (
     "drain one agent at a time (mesosctl drain HOST moves its tasks to the others), and bootstrap it alone with "
@@ -51,14 +51,14 @@ REMOVED = AgentChange(
 )
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
-    for where, what, fix in agent_identity.changed(cluster, facts):
-        yield Refusal("agent-identity", where, f"an existing agent would not start with this change: {what}", fix)
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    for hosts, what, fix in agent_identity.changed(cluster, facts):
+        yield Problem("agent-identity", hosts, f"an existing agent would not start with this change: {what}", fix)
     yield from _frameworks(cluster, facts)
     for change, names in _hosts_by_change(cluster, facts).items():
         if losses := _losses(change, [facts[name].mesos for name in names]):
             what = ". ".join((change.what, *losses))
-            yield Refusal(change.id, some(names, "agents"), what, change.fix, may_be_accepted=True)
+            yield Problem(change.id, tuple(names), what, change.fix, may_be_accepted=True)
 
 
 def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:
@@ -122,7 +122,7 @@ def _changes(cluster: Cluster, host: Host, facts: Facts) -> Iterator[AgentChange
         )
 
 
-def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Frameworks without a credential cannot reconnect to masters that require one."""
     tasks = [task for host_facts in facts.values() for task in host_facts.mesos.tasks]
     for host in cluster.with_role(Role.MASTER):
@@ -131,9 +131,9 @@ def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
             continue
         now = master_flags(cluster, host)
         if any(_newly(before.flags, now, flag) for flag in ("authenticate_frameworks", "authenticate_http_frameworks")):
-            yield Refusal(
+            yield Problem(
                 "framework-authentication",
-                "",
+                (),
                 "frameworks will need a credential. Those without one could not reconnect, and their "
                 f"tasks would end after their failover timeout. Tasks now: {some(tasks, 'tasks')}",
                 STEP_BY_STEP

@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, Authority, Vault, authorities
+from mesosctl.problems import Problem
 from mesosctl.tasks import identity
-from mesosctl.tasks.refusal import Refusal
 
 CLUSTER_SECURED = "cluster-secured"
 CLUSTER_SECRETS = "cluster-secrets"
@@ -18,22 +18,22 @@ Trusted = Mapping[str, Sequence[Authority]]
 """The authorities that each host trusts."""
 
 
-def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, trusted: Trusted) -> Iterator[Problem]:
     if refusal := out_of_date(cluster, trusted):
         yield refusal
     elif vault := cluster.vault:
         known = {*(authority.fingerprint for authority in vault.authorities), *vault.retired}
         if strangers := [name for name, of_host in trusted.items() if of_host and of_host[0].fingerprint not in known]:
-            yield Refusal(
+            yield Problem(
                 HOST_AUTHORITY,
-                ", ".join(strangers),
+                tuple(strangers),
                 "trusts a different certificate authority from the cluster's servers and this machine",
                 "check its address. If it is a host of this cluster, bootstrap can give it the right certificates",
                 may_be_accepted=True,
             )
 
 
-def out_of_date(cluster: Cluster, trusted: Trusted) -> Refusal | None:
+def out_of_date(cluster: Cluster, trusted: Trusted) -> Problem | None:
     """What this machine lacks to manage a secured cluster; None if nothing."""
     own = set(authorities(cluster.mesos.tls.ca or "")) if cluster.mesos.tls else set()
     secured = {name: of_host for name, of_host in trusted.items() if of_host}
@@ -44,10 +44,10 @@ def out_of_date(cluster: Cluster, trusted: Trusted) -> Refusal | None:
     if all(own.issuperset(of_host) for of_host in secured.values()):
         return None
     what = "this machine is out of date: the cluster is secured, but the inventory is not"
-    return Refusal(CLUSTER_SECURED, "", what, _newer_inventory(cluster), may_be_accepted=True)
+    return Problem(CLUSTER_SECURED, (), what, _newer_inventory(cluster), may_be_accepted=True)
 
 
-def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted: Trusted) -> Refusal | None:
+def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted: Trusted) -> Problem | None:
     """The servers decide which authority is the cluster's. Other hosts only do if no server trusts any."""
     of_servers = [trusted[host.name] for host in identity.servers(cluster) if host.name in trusted]
     deciding = of_servers or list(trusted.values())
@@ -67,16 +67,16 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
             "this machine is out of date: its certificates and passwords are not those of the cluster "
             f"(the hosts' were made on {theirs} UTC, this machine's on {ours})"
         )
-    return Refusal(CLUSTER_SECRETS, "", what, OBTAIN)
+    return Problem(CLUSTER_SECRETS, (), what, OBTAIN)
 
 
-def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Refusal]:
+def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
     """Refuses to make the secrets of a cluster whose servers may have some."""
     servers = [host.name for host in identity.servers(cluster)]
     if cluster.vault and servers and not has_secrets(cluster) and not any(name in reached for name in servers):
-        yield Refusal(
+        yield Problem(
             CLUSTER_SECRETS,
-            "",
+            (),
             "this machine has no certificates and passwords, and reaches no server to ask whether the cluster has any",
             f"in a new cluster, start a server first. Otherwise {OBTAIN}",
             may_be_accepted=True,

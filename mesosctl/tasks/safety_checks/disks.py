@@ -11,11 +11,11 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.model import Cluster, Disk, DiskType, Role
-from mesosctl.tasks.refusal import Refusal, some
-from mesosctl.text import quoted_if_unprintable
+from mesosctl.problems import Problem
+from mesosctl.text import quoted_if_unprintable, some
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.with_role(Role.AGENT):
         present = facts[host.name].disks if host.name in facts else {}
         for disk in cluster.agent(host).disks:
@@ -23,27 +23,27 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
                 yield from _of_disk(host.name, disk, present[disk.path])
 
 
-def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Refusal]:
+def _of_disk(host: str, disk: Disk, present: DiskFacts) -> Iterator[Problem]:
     if disk.type is DiskType.MOUNT and not present.is_mounted:
-        yield Refusal(
+        yield Problem(
             "disk-not-mounted",
-            host,
+            (host,),
             f"no file system is mounted at the disk {disk.path}, so its volume would be written to the one above it",
             "mount it, and add it to /etc/fstab; for a plain directory, set `type: path` and a `size`",
         )
     elif present.foreign:
         names = some([quoted_if_unprintable(name) for name in sorted(present.foreign)], "or more")
-        yield Refusal(
+        yield Problem(
             "disk-foreign",
-            host,
+            (host,),
             f"the disk {disk.path} has files that the agent did not write: {names}. A task would get them, and they "
             "would be deleted with its volume",
             f"move them away, or declare a directory such as {disk.path}/mesos with `type: path`",
         )
     elif disk.size and disk.size > present.size:
-        yield Refusal(
+        yield Problem(
             "disk-size",
-            host,
+            (host,),
             f"the disk {disk.path} is declared with {disk.size} MB, but its file system has {present.size} MB",
             "correct `size`, or mount the file system that is meant",
         )

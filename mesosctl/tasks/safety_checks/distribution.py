@@ -10,14 +10,14 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos import clusterd
 from mesosctl.tasks.mesos.python import runs_bundled, runs_mesos
 from mesosctl.tasks.mesos.tarball import APACHE
-from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks import runtime
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     changed: dict[tuple[str, str], list[str]] = {}
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
@@ -37,17 +37,17 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             and configured.runtime == APACHE
             and runs_bundled(cluster, host, host_facts)
         ):
-            yield Refusal(
+            yield Problem(
                 "mesos-distribution",
-                host.name,
+                (host.name,),
                 "the bundled Marathon would replace Apache's, whose apps it cannot read",
                 "set marathon.home to the folder of Apache's Marathon",
             )
     for (before, now), names in changed.items():
         into = runtime.NAMES.get(now, f"nothing, since there is no Mesos in {cluster.mesos.prefix}")
-        yield Refusal(
+        yield Problem(
             "mesos-distribution",
-            some(names, "hosts"),
+            tuple(names),
             f"{runtime.NAMES[before]} would become {into}: all tasks would end, and the registry and Marathon's apps "
             "would be lost, because neither runtime reads the other's data",
             "restore the previous distribution in the inventory. To change it, set up a second cluster on other hosts "

@@ -7,12 +7,12 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
-from mesosctl.tasks.refusal import Refusal
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.with_role(Role.AGENT):
         host_facts = facts.get(host.name)
         if not host_facts:
@@ -20,39 +20,39 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         yield from registries.refusals(cluster, host.name, host_facts)
         source = docker_repository.origin(cluster, host_facts)
         if source != "none" and (reason := _unfit(host_facts.docker_engine)):
-            yield Refusal(
+            yield Problem(
                 "docker-engine",
-                host.name,
+                (host.name,),
                 reason,
                 "remove it, and bootstrap installs an engine; or set docker.source to none and remove docker from "
                 "mesos.agent.containerizers",
             )
         sources = docker_repository.existing(cluster, host_facts)
         if source == "docker" and sources and cluster.docker.channel not in {item.component for item in sources}:
-            yield Refusal(
+            yield Problem(
                 "docker-channel",
-                host.name,
+                (host.name,),
                 f"{sources[0].file} has Docker's repository without its channel {cluster.docker.channel}",
                 "add the channel to that file: apt accepts no second file with another key",
             )
         if source == "os" and not docker_repository.own_package(host_facts):
-            yield Refusal(
+            yield Problem(
                 "docker-package",
-                host.name,
+                (host.name,),
                 f"no Docker package exists in the repositories of {host_facts.os_id}",
                 "set docker.source to docker (Docker's own repository) or none (you install it)",
             )
         if source == "docker" and host_facts.os_id == "amzn":
-            yield Refusal(
+            yield Problem(
                 "docker-package",
-                host.name,
+                (host.name,),
                 "Docker's repository does not support Amazon Linux",
                 "set docker.source to os",
             )
         if source == "docker" and host_facts.family == "debian" and not host_facts.os_codename:
-            yield Refusal(
+            yield Problem(
                 "docker-release",
-                host.name,
+                (host.name,),
                 "this release has no codename, which Docker's repository needs",
                 "set docker.source to os",
             )

@@ -15,9 +15,10 @@ from mesosctl.facts import Facts
 from mesosctl.facts.identity import addresses_in
 from mesosctl.model import Cluster, named_servers
 from mesosctl.model.state import ClusterState
+from mesosctl.problems import Problem
 from mesosctl.tasks import identity
-from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks import authority
+from mesosctl.text import some
 
 OTHER_CLUSTER = "other-cluster"
 CLUSTER_NAME = "cluster-name"
@@ -35,7 +36,7 @@ class _Group:
 
 def refusals(
     cluster: Cluster, facts: Mapping[str, Facts], accepted: Collection[str] = (), *, may_shrink: bool = True
-) -> list[Refusal]:
+) -> list[Problem]:
     """The refusals that are not `accepted`, given the facts of the hosts that were reached. They are of one kind:
     advice about the name or the secrets would be wrong for a host of another cluster.
 
@@ -123,17 +124,17 @@ def _add_host(groups: list[_Group], host: str, servers: set[str]) -> None:
     first.hosts.append(host)
 
 
-def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Refusal:
+def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -> Problem:
     record = next(filter(None, (facts[name].identity.record for name in group.hosts)), None)
     addresses = sorted(cluster.host(server).address if cluster.has_host(server) else server for server in group.servers)
     name = f" ({record.name})" if record else ""
     what = f"belongs to another cluster{name}, whose servers are {some(addresses, 'servers')}"
-    return Refusal(OTHER_CLUSTER, ", ".join(group.hosts), what, MOVE, may_be_accepted=True)
+    return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE, may_be_accepted=True)
 
 
 def _other_members(
     cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
-) -> Iterator[Refusal]:
+) -> Iterator[Problem]:
     """A server always names itself. So an inventory that has nothing else in common with its cluster is another one."""
     if may_shrink and len(cluster.hosts) == 1:
         return
@@ -144,10 +145,10 @@ def _other_members(
         if is_server and others and not any(other in names or other in cluster.lost_hosts for other in others):
             what = f"is a server of a cluster with {some(sorted(others), 'hosts')}, and the inventory has none of these"
             fix = "check the inventory and the addresses in it. If those hosts are gone, it is the same cluster"
-            yield Refusal(OTHER_CLUSTER, name, what, fix, may_be_accepted=True)
+            yield Problem(OTHER_CLUSTER, (name,), what, fix, may_be_accepted=True)
 
 
-def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     recorded = {name: of_host.identity.record.name for name, of_host in facts.items() if of_host.identity.record}
     for other in sorted(set(recorded.values()) - {cluster.name}):
         fix = (
@@ -156,23 +157,23 @@ def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refus
         )
         if cluster.origins.is_unnamed:
             fix = f"if these are the right hosts, write `name: {other}` into the inventory"
-        yield Refusal(
+        yield Problem(
             CLUSTER_NAME,
-            ", ".join(host for host, name in recorded.items() if name == other),
+            tuple(host for host, name in recorded.items() if name == other),
             f"belongs to the cluster {other}, but the inventory describes {cluster.name}",
             fix,
             may_be_accepted=True,
         )
 
 
-def _copied_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _copied_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A name that mesosctl wrote into an inventory is easily copied with the file, and the secrets would go with it."""
     known = named_servers.read(ClusterState(cluster.state_dir))
     is_member = any(host_facts.identity.record for host_facts in facts.values())
     if known and facts and not is_member and not known & named_servers.of(cluster):
-        yield Refusal(
+        yield Problem(
             COPIED_INVENTORY,
-            "",
+            (),
             f"{cluster.name} is the name of a cluster with other servers ({some(sorted(known), 'servers')}), "
             "whose passwords and keys these hosts would get",
             "if this inventory is a copy for another cluster, delete its `name`. If these hosts replace all of those, "

@@ -7,15 +7,16 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos import tarball
-from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import some
 
 MEMORY = "memory"
 ANY_ROLE = "*"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _state(cluster, facts)
     yield from _principal(cluster, facts)
     yield from _role(cluster, facts)
@@ -31,7 +32,7 @@ def _started(facts: Mapping[str, Facts]) -> dict[str, Configured]:
     }
 
 
-def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Marathon's apps stay where it keeps its state."""
     backend = cluster.marathon.flags.get("internal_store_backend", "zk")
     new = cluster.marathon.zk_path if backend == "zk" else MEMORY
@@ -39,9 +40,9 @@ def _state(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         old = before.zk_path if before.flags.get("internal_store_backend", "zk") == "zk" else MEMORY
         if not cluster.with_role(Role.MARATHON) or old in (new, MEMORY, ""):
             continue
-        yield Refusal(
+        yield Problem(
             "marathon-zk-path",
-            "",
+            (),
             f"Marathon's state is at {old} in ZooKeeper, but Marathon would look for it in {new}: it would forget "
             "every app, and their tasks would keep running without an owner",
             f"keep marathon.zk_path: {old}{_way(before.runtime)}",
@@ -59,16 +60,16 @@ def _way(kind: str) -> str:
     )
 
 
-def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _principal(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A master refuses a known framework that has another principal. Apache's forget it in a run with all hosts."""
     apache = any(of_host.mesos.master and of_host.mesos.master.runtime == tarball.APACHE for of_host in facts.values())
     before, now = principal.former(cluster, facts), principal.declared(cluster)
     if before is None or (apache and all(host.name in facts for host in cluster.hosts)):
         return
     if before or apache or not cluster.secure:
-        yield Refusal(
+        yield Problem(
             "marathon-principal",
-            "",
+            (),
             f"Marathon's principal would change from {before or 'none'} to {now or 'none'}: Mesos does not let a "
             "registered framework change it",
             "run this for all hosts at once" if apache else f"keep it: {_keep(before)}",
@@ -82,7 +83,7 @@ def _keep(name: str) -> str:
     return "leave out mesos.authentication.marathon and marathon.flags.mesos_authentication_principal"
 
 
-def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Volumes stay reserved for the role that they were created with, and Marathon gets offers for one role only."""
     if not cluster.with_role(Role.MARATHON):
         return
@@ -95,9 +96,9 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             where = (
                 f"there are some on {some(holders, 'agents')}" if holders else f"not asked: {some(unseen, 'agents')}"
             )
-            yield Refusal(
+            yield Problem(
                 "marathon-role",
-                "",
+                (),
                 f"Marathon's role would change from {role} to {declared}: apps with persistent volumes of the role "
                 f"{role} could not start again ({where})",
                 f"keep marathon.flags.mesos_role: {role}; or save the data of those apps and delete them, then run "
@@ -106,12 +107,12 @@ def _role(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             )
 
 
-def _removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _removed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     started = _started(facts)
     if started and not cluster.with_role(Role.MARATHON):
-        yield Refusal(
+        yield Problem(
             "marathon-removed",
-            "",
+            (),
             f"no host would have the role marathon, but {some(sorted(started), 'hosts')} had: the tasks of "
             "its apps would keep running without an owner until the masters kill them (after a week, by default)",
             "give the role to another host, or keep it until Marathon has no apps",

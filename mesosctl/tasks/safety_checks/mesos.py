@@ -15,16 +15,17 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.configuration import master_flags
-from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.safety_checks import runtime
+from mesosctl.text import some
 
 LOST = "quotas, weights, maintenance schedules, and which agents were drained or have gone"
 LOG = "replicated_log"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _unread(facts)
     yield from _place(cluster, facts)
     yield from _left_behind(cluster, facts)
@@ -32,22 +33,22 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     yield from _quorum(cluster, facts)
 
 
-def _unread(facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _unread(facts: Mapping[str, Facts]) -> Iterator[Problem]:
     groups: dict[str, list[str]] = {}
     for name, host_facts in facts.items():
         for path in host_facts.mesos.unread:
             groups.setdefault(path, []).append(name)
     for path, names in groups.items():
-        yield Refusal(
+        yield Problem(
             "mesos-unread",
-            some(names, "hosts"),
+            tuple(names),
             f"{path} cannot be read, so this run might lose data",
             "correct the file (`sh -n` shows the line), or remove it if Mesos and Marathon never ran on this host",
             may_be_accepted=True,
         )
 
 
-def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """The registry must stay in its place."""
     groups: dict[tuple[str, str, str], list[str]] = {}
     for host in cluster.with_role(Role.MASTER):
@@ -69,9 +70,9 @@ def _place(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         else:
             fix = f"keep the setting; or note the {LOST}, accept the change, and set them again"
         which = "its replicated log" if kind == tarball.APACHE else "the masters' registry"
-        yield Refusal(
+        yield Problem(
             "mesos-registry",
-            some(names, "masters"),
+            tuple(names),
             f"{which} is in {old}, but Mesos would look for it in {new}: {LOST} would be forgotten. "
             "Tasks would keep running",
             fix,
@@ -106,15 +107,15 @@ def _folder(path: str) -> str:
     return path.rpartition("/")[0]
 
 
-def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A master that is not stopped still has a vote in the replicated log."""
     known = {name for host in cluster.hosts for name in (host.name, host.address)}
     logs = [host_facts for host_facts in facts.values() if _quorum_of_log(host_facts) is not None]
     gone = sorted({address for host_facts in logs for address in host_facts.mesos.masters} - known)
     if gone:
-        yield Refusal(
+        yield Problem(
             "mesos-master-left",
-            "",
+            (),
             f"{some(gone, 'masters')} had a master and is no longer in the inventory: nothing would stop it, and too "
             "many masters for the quorum can corrupt the replicated log",
             "put the host back into the inventory without the role master, bootstrap, which stops its master, then "
@@ -123,7 +124,7 @@ def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refus
         )
 
 
-def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """New masters that have a quorum among themselves would start their own log."""
     masters = [host.name for host in cluster.with_role(Role.MASTER)]
     seen = [name for name in masters if name in facts]
@@ -133,9 +134,9 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     kinds = {runtime.declared(cluster, facts[name], "mesos-master", "") for name in seen}
     if new and kinds != {tarball.BUNDLED}:
         unseen = [name for name in masters if name not in facts]
-        yield Refusal(
+        yield Problem(
             "mesos-unseen",
-            "",
+            (),
             f"{some(unseen, 'masters')} could not be asked for its replicated log, and the other masters have none: if "
             "it has one, they would create a second one, which can corrupt the registry",
             "run this again when all masters can be reached; or, if there was no master yet, accept this",
@@ -143,7 +144,7 @@ def _unseen(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         )
 
 
-def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """For masters with a replicated log."""
     masters = {host.name for host in cluster.with_role(Role.MASTER)}
     configured = {name: quorum for name, of_host in facts.items() if (quorum := _quorum_of_log(of_host)) is not None}
@@ -156,9 +157,9 @@ def _quorum(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         elif new == 1:
             yield _to_one(sorted(masters), sorted(set(configured) - masters))
         elif changed:
-            yield Refusal(
+            yield Problem(
                 "mesos-quorum-step",
-                "",
+                (),
                 f"the quorum would change from {old} to {new} and the masters from {', '.join(sorted(configured))} to "
                 f"{', '.join(sorted(masters))} in one step: that can corrupt the replicated log",
                 _steps(old, new, sorted(configured), sorted(masters)),
@@ -174,11 +175,11 @@ def _quorum_of_log(facts: Facts) -> int | None:
     return int(quorum) if quorum.isdecimal() else None
 
 
-def _from_one(cluster: Cluster, before: list[str], count: int) -> Refusal:
+def _from_one(cluster: Cluster, before: list[str], count: int) -> Problem:
     log = f"{cluster.mesos.master.work_dir}/{LOG}"
-    return Refusal(
+    return Problem(
         "mesos-quorum-from-one",
-        "",
+        (),
         f"one master would become {count}: Apache Mesos cannot migrate the replicated log of a single master, and no "
         "master would lead",
         f"start with an empty registry: `mesosctl stop-cluster --limit {before[0]}`, `mesosctl exec --limit "
@@ -188,10 +189,10 @@ def _from_one(cluster: Cluster, before: list[str], count: int) -> Refusal:
     )
 
 
-def _to_one(stays: list[str], goes: list[str]) -> Refusal:
-    return Refusal(
+def _to_one(stays: list[str], goes: list[str]) -> Problem:
+    return Problem(
         "mesos-quorum-to-one",
-        "",
+        (),
         f"only the master {', '.join(stays)} would be left, and its replicated log may lack the last changes that the "
         "others have agreed on",
         f"keep the master that leads (`mesosctl status` names it): its log is complete. If {', '.join(stays)} leads, "

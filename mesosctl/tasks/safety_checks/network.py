@@ -7,9 +7,10 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
-from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.text import some
 
 OWN_ADDRESS = (
     "set `address` to the host's own address, at which the other hosts reach it; a public address or an alias of "
@@ -18,19 +19,19 @@ OWN_ADDRESS = (
 OTHER_NETWORK = f'set "bip" in {bridge.DAEMON_JSON} to a network that is not in use, such as "10.213.0.1/16"'
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.hosts:
         host_facts = facts.get(host.name)
         if not host_facts:
             continue
         if (reason := foreign_address(host, host_facts)) and binds_address(cluster, host):
             what = f"{reason}, so its services could not listen there"
-            yield Refusal("host-address", host.name, what, OWN_ADDRESS, may_be_accepted=True)
+            yield Problem("host-address", (host.name,), what, OWN_ADDRESS, may_be_accepted=True)
         starts = host.has(Role.AGENT) and cluster.docker.source != "none" and not host_facts.docker_engine.running
         if starts and not bridge.replacement(cluster, host_facts):
             for network, names in bridge.hidden(cluster, host_facts).items():
                 what = f"Docker's bridge would take {network}, and cut the host off from {some(names, 'addresses')}"
-                yield Refusal("docker-bridge", host.name, what, OTHER_NETWORK, may_be_accepted=True)
+                yield Problem("docker-bridge", (host.name,), what, OTHER_NETWORK, may_be_accepted=True)
 
 
 def foreign_address(host: Host, facts: Facts) -> str:

@@ -7,9 +7,9 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
+from mesosctl.problems import Problem
 from mesosctl.tasks.ports import port_advice
-from mesosctl.tasks.refusal import SHOWN, Refusal, some
-from mesosctl.text import quoted_if_unprintable
+from mesosctl.text import SHOWN, quoted_if_unprintable
 
 FOREIGN_IDS = {
     "zookeeper": "zookeeper-foreign",
@@ -23,21 +23,24 @@ SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
 """Refusals of other checks that concern the same files as one of these."""
 
 
-def refusals(facts: Mapping[str, Facts], earlier: Iterable[Refusal]) -> Iterator[Refusal]:
+def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> Iterator[Problem]:
     """Hosts with the same occupants share a refusal. Nothing is offered for acceptance where one of the `earlier`
     refusals, which know the program, has ruled that out."""
     final = {
-        (SAME_SUBJECT.get(refusal.id, refusal.id), refusal.where) for refusal in earlier if not refusal.may_be_accepted
+        (SAME_SUBJECT.get(refusal.id, refusal.id), name)
+        for refusal in earlier
+        if not refusal.may_be_accepted
+        for name in refusal.hosts
     }
-    hosts: dict[Refusal, list[str]] = {}
+    hosts: dict[Problem, list[str]] = {}
     for name, host_facts in facts.items():
         for refusal in _of_host(host_facts.ownership.occupants):
             if (refusal.id, name) not in final:
                 hosts.setdefault(refusal, []).append(name)
-    return (replace(refusal, where=some(names, "hosts")) for refusal, names in hosts.items())
+    return (replace(refusal, hosts=tuple(names)) for refusal, names in hosts.items())
 
 
-def _of_host(occupants: Sequence[Occupant]) -> Iterator[Refusal]:
+def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:
     taken_over: dict[str, list[str]] = {}
     for occupant in occupants:
         parts = taken_over.setdefault(occupant.service, [])
@@ -55,9 +58,9 @@ def _of_host(occupants: Sequence[Occupant]) -> Iterator[Refusal]:
                     yield _shared(occupant)
     for service, parts in taken_over.items():
         if parts:
-            yield Refusal(
+            yield Problem(
                 _id(service),
-                "",
+                (),
                 f"the service {service} would take over what mesosctl did not install: {', '.join(parts)}",
                 "use another host, or remove these; to take them over, accept this: data and tasks are kept, and "
                 "`mesosctl reset` restores the files",
@@ -65,23 +68,23 @@ def _of_host(occupants: Sequence[Occupant]) -> Iterator[Refusal]:
             )
 
 
-def _port_in_use(listener: ForeignListener) -> Refusal:
-    return Refusal(
+def _port_in_use(listener: ForeignListener) -> Problem:
+    return Problem(
         "port-foreign",
-        "",
+        (),
         f"the service {listener.service} needs port {listener.port}, which is in use by {listener.holder}",
         f"{port_advice(listener.service, listener.key)}; accept this only if the two listen on different addresses",
         may_be_accepted=True,
     )
 
 
-def _shared(directory: ForeignDirectory) -> Refusal:
+def _shared(directory: ForeignDirectory) -> Problem:
     """Mode and owner of such a directory are never changed, so the service must be able to use it as it is."""
     is_usable = directory.is_writable or bool(directory.data)
     fix = f"set {directory.key} to a directory of its own, such as {directory.path}/{directory.service}"
-    return Refusal(
+    return Problem(
         _id(directory.service),
-        "",
+        (),
         f"{directory.path} has files that the service {directory.service} did not write: {_names(directory.others)}",
         f"{fix}; to share it, accept this: those files are never touched"
         if is_usable

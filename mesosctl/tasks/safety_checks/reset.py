@@ -6,20 +6,20 @@ from collections.abc import Collection, Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.refusal import Refusal, some
-from mesosctl.text import bracketed
+from mesosctl.problems import Problem
+from mesosctl.text import bracketed, some
 
 
-def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """The refusals for a reset of these hosts."""
     staying = {bracketed(host.address): host.name for host in cluster.with_role(Role.ZOOKEEPER) if host not in hosts}
     for host_facts in facts.values():
         peers = host_facts.zookeeper.peers if host_facts.zookeeper.ours else {}
         left = [staying[peer.address] for peer in peers.values() if peer.address in staying]
         if left and len(left) <= len(peers) // 2:
-            yield Refusal(
+            yield Problem(
                 "zookeeper-members",
-                "",
+                (),
                 f"{some(left, 'servers')} would be left without a quorum: the ensemble still has {len(peers)} servers",
                 "remove the others from the ensemble first, one at a time: `mesosctl bootstrap` after each change",
             )

@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.python import python_of, runs_bundled
 from mesosctl.tasks.proxy import tools as proxy
-from mesosctl.tasks.refusal import Refusal, some
 from mesosctl.tasks.zookeeper import package
 
 SERVICES = {Role.MASTER: "mesos-master", Role.AGENT: "mesos-agent", Role.MARATHON: "marathon"}
@@ -17,7 +17,7 @@ OLDEST_KERNEL = 4, 12
 """For the bundled agent, which reads /proc/thread-self (Linux 3.17) and /proc/PID/ns/pid_for_children (4.12)."""
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _without_program(cluster, facts)
     yield from _old_kernels(cluster, facts)
     for host in cluster.hosts:
@@ -25,26 +25,26 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         if not system:
             continue
         if host.has(Role.ZOOKEEPER) and _pinned_replaces_server(cluster, system):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-package",
-                host.name,
+                (host.name,),
                 f"no ZooKeeper package exists for {system.os_id or 'this system'}, and release "
                 f"{package.PINNED_VERSION} would replace the server that was set up here",
                 "set zookeeper.tarball to the release that it runs, with location and sha256",
                 may_be_accepted=True,
             )
         if runs_bundled(cluster, host, system) and not python_of(system):
-            yield Refusal(
+            yield Problem(
                 "mesos-python",
-                host.name,
+                (host.name,),
                 f"the runtime needs Python 3.11 or newer, and neither the host nor {system.os_id or 'its system'} "
                 f"{system.os_version} has one",
                 "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
             )
         for path, reason in proxy.unmergeable(cluster, system).items():
-            yield Refusal(
+            yield Problem(
                 "maven-settings",
-                host.name,
+                (host.name,),
                 f"the proxy cannot be merged into {path}: {reason}",
                 "repair or remove that file, or set proxy.tools.maven to false",
             )
@@ -57,16 +57,16 @@ def _pinned_replaces_server(cluster: Cluster, facts: Facts) -> bool:
     return is_pinned and is_foreign and facts.zookeeper.version != package.PINNED_VERSION
 
 
-def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """It may be accepted, because vendors port features back to older kernels."""
     for host in cluster.with_role(Role.AGENT):
         if host.name not in facts or not runs_bundled(cluster, host, facts[host.name]):
             continue
         kernel = facts[host.name].kernel
         if (match := re.match(r"(\d+)\.(\d+)", kernel)) and (int(match[1]), int(match[2])) < OLDEST_KERNEL:
-            yield Refusal(
+            yield Problem(
                 "mesos-kernel",
-                host.name,
+                (host.name,),
                 f"the bundled agent needs Linux {OLDEST_KERNEL[0]}.{OLDEST_KERNEL[1]} or newer to run tasks, and the "
                 f"host has {kernel}",
                 "boot a newer kernel, give the role agent to another host, or set `distribution` to a build of Apache "
@@ -75,7 +75,7 @@ def _old_kernels(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refus
             )
 
 
-def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A running server would be stopped, and the service that replaces it could not start."""
     if cluster.distribution != "preinstalled":
         return
@@ -90,9 +90,9 @@ def _without_program(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[R
             path, key = f"{cluster.marathon.home}/bin/start", "marathon.home"
         else:
             path, key = f"{cluster.mesos.prefix}/sbin/{service} (nor in bin)", "mesos.prefix"
-        yield Refusal(
+        yield Problem(
             "mesos-program",
-            some(missing, "hosts"),
+            tuple(missing),
             f"the service would run {path}, which does not exist",
             f"correct {key}; or make that file a script that passes its arguments to the program",
         )

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper.members import ensembles
 from mesosctl.text import bracketed
@@ -16,7 +16,7 @@ SPARE_MB = 64
 """Free space that must remain where data are moved to."""
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name in facts:
             yield from _foreign(cluster, host, facts[host.name])
@@ -27,15 +27,15 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     yield from _ports(cluster, facts)
 
 
-def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """What `ownership` cannot know: that a server cannot be taken over, or that its data would be moved."""
     server = facts.zookeeper
     for process in server.processes:
         is_managed = process.config == f"{CONF}/zoo.cfg" and (server.ours or process.unit == "zookeeper.service")
         if not is_managed and _collides(cluster, process) and not _in_place(cluster, facts, process):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-foreign",
-                host.name,
+                (host.name,),
                 f"a ZooKeeper that mesosctl did not install is running here: {process.unit or 'no service'}, process "
                 f"{process.pid}, port {process.port or 'unknown'}, data in {process.data_dir or 'an unknown place'}",
                 "give the role zookeeper to another host. To take this server over, set zookeeper.client_port, "
@@ -43,9 +43,9 @@ def _foreign(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
             )
             return
     if not server.ours and zookeeper_place.present(cluster, facts) is not None:
-        yield Refusal(
+        yield Problem(
             "zookeeper-foreign",
-            host.name,
+            (host.name,),
             f"a ZooKeeper that mesosctl did not install is set up here, with its data in {server.data_dir}",
             "give the role zookeeper to another host; to use its data for this cluster, accept this: they are kept",
             may_be_accepted=True,
@@ -81,26 +81,26 @@ def _key(cluster: Cluster, path: str) -> str:
     return "zookeeper.data_dir" if path == cluster.zookeeper.data_dir else "zookeeper.data_log_dir"
 
 
-def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
+def _unread(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
     """Refuses if it is unknown whether there are data to lose."""
     if server.config == "unreadable":
-        yield Refusal(
+        yield Problem(
             "zookeeper-unknown",
-            host.name,
+            (host.name,),
             f"{CONF}/zoo.cfg cannot be read, or names no absolute path for data, so this run might lose data",
             "repair that file; or remove it, if no ZooKeeper ever ran here",
         )
     for directory in server.directories.values():
         if directory.unread:
-            yield Refusal(
+            yield Problem(
                 "zookeeper-unknown",
-                host.name,
+                (host.name,),
                 f"cannot tell whether this run would lose data in {directory.path}: {directory.unread}",
                 "fix that (check the disk, and whether root can read it), then run this again",
             )
 
 
-def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
+def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Problem]:
     """A stopped server with snapshots only: its log may be on another disk that is not mounted."""
     data, log = server.directory(server.data_dir), server.directory(server.log_dir)
     if (
@@ -110,9 +110,9 @@ def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
         and data.commits
         and not log.logs
     ):
-        yield Refusal(
+        yield Problem(
             "zookeeper-data",
-            host.name,
+            (host.name,),
             f"its ZooKeeper is stopped, and {server.log_dir} has no transaction log: it would start from a snapshot, "
             "without later changes",
             "mount the disk or restore the directory, then run this again",
@@ -120,7 +120,7 @@ def _without_log(host: Host, server: ZooKeeperFacts) -> Iterator[Refusal]:
         )
 
 
-def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
+def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
     """Data are moved to another directory only if it is empty and has enough space."""
     server = facts.zookeeper
     if zookeeper_place.present(cluster, facts) is None:
@@ -137,17 +137,17 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
         own = new in (server.data_dir, server.log_dir)
         taken = (target.logs and (kind == "log" or not own)) or (target.snapshots and (kind == "rest" or not own))
         if taken and not copied:
-            yield Refusal(
+            yield Problem(
                 "zookeeper-directory",
-                host.name,
+                (host.name,),
                 f"the data would move from {old} to {new}, which holds another ZooKeeper's data",
                 f"choose an empty directory ({_key(cluster, new)}), or move away the contents of {new}",
             )
             return
         if source.mount != target.mount and target.free_mb < server.size_mb + SPARE_MB:
-            yield Refusal(
+            yield Problem(
                 "zookeeper-space",
-                host.name,
+                (host.name,),
                 f"the data would move from {old} to {new}: they take {server.size_mb} MB, and {target.mount} has "
                 f"{target.free_mb} MB free",
                 f"free some space, or choose another directory ({_key(cluster, new)})",
@@ -155,7 +155,7 @@ def _place(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Refusal]:
             return
 
 
-def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A server that changes its id forgets its votes, and may take part twice."""
     for host in cluster.with_role(Role.ZOOKEEPER):
         present = _myid(cluster, facts.get(host.name))
@@ -168,7 +168,7 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             if cluster.origins.has_lists:
                 what = f"its ZooKeeper has the id {present}, which belongs to another server of the ensemble"
                 fix = "check its address. If it is a clone of that server, empty its ZooKeeper data directory"
-            yield Refusal("zookeeper-id", host.name, what, fix)
+            yield Problem("zookeeper-id", (host.name,), what, fix)
     ids = {bracketed(host.address): host for host in cluster.with_role(Role.ZOOKEEPER)}
     told: set[str] = set()
     for ensemble in ensembles(cluster, facts):
@@ -179,9 +179,9 @@ def _own_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             if _myid(cluster, facts.get(host_now.name)):
                 continue
             told.add(host_now.name)
-            yield Refusal(
+            yield Problem(
                 "zookeeper-id",
-                host_now.name,
+                (host_now.name,),
                 f"the ensemble knows {peer.address} as server {number}, the inventory says {host_now.zookeeper_id}",
                 f"set zookeeper_id: {number}",
             )
@@ -195,7 +195,7 @@ def _myid(cluster: Cluster, facts: Facts | None) -> str:
     return server.directory(server.data_dir or cluster.zookeeper.data_dir).myid
 
 
-def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Servers that restart one at a time with new peer ports cannot find each other."""
     zookeeper = cluster.zookeeper
     new = (zookeeper.peer_port, zookeeper.election_port)
@@ -205,9 +205,9 @@ def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         old = {peer[1:] for number, peer in server.peers.items() if number in members}
         if len(server.peers) > 1 and old - {new}:
             peer_port, election_port = min(old - {new})
-            yield Refusal(
+            yield Problem(
                 "zookeeper-ports",
-                "",
+                (),
                 f"the ports between the servers would change from {peer_port} and {election_port} to {new[0]} "
                 f"and {new[1]}: restarted one at a time, the servers would not find each other",
                 "run `mesosctl stop-cluster`, bootstrap, then `mesosctl start-cluster`; or keep zookeeper.peer_port "

@@ -10,19 +10,20 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Role
-from mesosctl.tasks.refusal import Refusal, some
+from mesosctl.problems import Problem
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import ensembles, majorities_meet, server_data, unread
+from mesosctl.text import some
 
 RESTORE = "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _members(cluster, facts)
     yield from _joining(cluster, facts)
 
 
-def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
     if not any(server_data(cluster, host_facts).commits for host_facts in facts.values()):
         yield from _nothing_found(cluster, facts)
@@ -34,9 +35,9 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
     for ensemble in [*unread(cluster, facts), *ensembles(cluster, facts)]:
         old, new = set(ensemble), set(members)
         if not majorities_meet(old, new):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-members",
-                "",
+                (),
                 f"the ensemble has the servers {_list(old)}, the inventory {_list(new)}: in one step a majority of "
                 "the new servers could elect a leader that has not seen the last commits",
                 f"{_one_step(old, new)}, bootstrap, then take the next step. `mesosctl bootstrap` without --limit does "
@@ -51,9 +52,9 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             if host.name in facts and host not in lost
         )
         if lost and (len(lost) > 1 or not all_serve):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-data",
-                "",
+                (),
                 f"the data of {', '.join(sorted(host.name for host in lost))} is gone, and not all other servers "
                 "are in the quorum: an election now could lose committed data",
                 "bring the other servers back into the quorum first, then restore one empty server at a time",
@@ -61,7 +62,7 @@ def _members(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
             return
 
 
-def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """After an interrupted change, the servers that left are not known any more, and may have the last commits. So
     does the leader, whoever the other members were."""
     stay = cluster.with_role(Role.ZOOKEEPER)
@@ -70,9 +71,9 @@ def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
         return
     for old in unread(cluster, facts):
         if old - new:
-            yield Refusal(
+            yield Problem(
                 "zookeeper-unfinished",
-                "",
+                (),
                 f"an earlier change of ZooKeeper was interrupted, and servers {_list(old)} have not all read it: to "
                 f"remove server {_list(old - new)} now could lose the last commits",
                 f"run `mesosctl bootstrap` with the servers {_list(old)} first, then remove one",
@@ -81,13 +82,13 @@ def _unfinished(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
             return
 
 
-def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """No server has data that clients wrote: a first bootstrap, perhaps interrupted, unless there were data."""
     members = cluster.with_role(Role.ZOOKEEPER)
     for directory, names in emptied(cluster, facts).items():
-        yield Refusal(
+        yield Problem(
             "zookeeper-data",
-            some(names, "hosts"),
+            tuple(names),
             f"ZooKeeper ran here before, and {directory} is empty now: it would start without the state of Mesos and "
             "Marathon, and every app would be forgotten",
             f"if a disk is not mounted, mount it. If the data are lost, {RESTORE}",
@@ -95,9 +96,9 @@ def _nothing_found(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Ref
         )
     unseen = [host.name for host in members if host.name not in facts]
     if unseen and len(members) - len(unseen) > len(members) // 2:
-        yield Refusal(
+        yield Problem(
             "zookeeper-unknown",
-            "",
+            (),
             f"{some(unseen, 'servers')} cannot be reached, and the other servers are empty: they would elect a "
             "leader, and any data on the unreachable servers would be lost",
             "run this again when all ZooKeeper servers can be reached",
@@ -127,7 +128,7 @@ def emptied(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[str, list[str]
     return hosts_by_directory
 
 
-def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Refusal]:
+def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Problem]:
     """What speaks against a mere start of ZooKeeper: most or all of its servers have lost their data. Servers that
     were not asked may have them."""
     names = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
@@ -145,7 +146,7 @@ def before_start(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Refusal]:
         f"stop ZooKeeper there, then start a bare majority first: `mesosctl start-cluster --limit {first}`, then "
         "`mesosctl start-cluster`"
     )
-    return [Refusal("zookeeper-data", some(empty, "hosts"), what, fix)]
+    return [Problem("zookeeper-data", tuple(empty), what, fix)]
 
 
 def _one_step(old: set[int], new: set[int]) -> str:
@@ -155,7 +156,7 @@ def _one_step(old: set[int], new: set[int]) -> str:
     return f"change one server at a time: remove server {leaving[0]} only"
 
 
-def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """A server that knows no others. Two servers need each other, so the data of the first always count."""
     members = cluster.with_role(Role.ZOOKEEPER)
     for host in members:
@@ -166,9 +167,9 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusa
             and _is_alone(host_facts.zookeeper)
             and server_data(cluster, host_facts).commits
         ):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-standalone",
-                host.name,
+                (host.name,),
                 f"its ZooKeeper runs standalone, and {len(members) - 1} empty servers could outvote its data",
                 f"keep {host.name} and add one other host only, bootstrap, then add the next",
             )
@@ -178,7 +179,7 @@ def _is_alone(server: ZooKeeperFacts) -> bool:
     return server.config == "read" and (server.mode == "standalone" or not server.peers)
 
 
-def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """ZooKeeper 3.4, the version of Ubuntu 22.04, knows new servers only after its restart. Until then it accepts
     only connections from servers with a larger id (QuorumCnxManager)."""
     members = {host.zookeeper_id or 0: host for host in cluster.with_role(Role.ZOOKEEPER)}
@@ -187,9 +188,9 @@ def _joining(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         old = before[0] if server.pending and before else set(server.peers)
         joining = sorted(number for number in members.keys() - old if old and number < max(old))
         if joining and len(old) > 1 and server.serves and server.version.startswith("3.4."):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-id",
-                members[joining[0]].name,
+                (members[joining[0]].name,),
                 f"ZooKeeper {server.version} would not accept it with the id {joining[0]}: "
                 "the ensemble has larger ones",
                 f"set zookeeper_id: {max(old | members.keys()) + 1}",

@@ -14,12 +14,12 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import majorities_meet, server_data
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     servers = {
         host.name: (host.zookeeper_id or 0, facts[host.name])
         for host in cluster.with_role(Role.ZOOKEEPER)
@@ -33,9 +33,9 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
         if number not in main or majorities_meet(own, main) or not (of_host.zookeeper.peers or name in with_data):
             continue
         sure = votes[frozenset(main)] >= majority(len(main))
-        yield Refusal(
+        yield Problem(
             "zookeeper-members",
-            name,
+            (name,),
             f"its zoo.cfg has the servers {_list(own)}, but other hosts have {_list(main)}: it may have had a leader "
             "of its own, and its data could replace the ensemble's",
             _rejoin(cluster, name, of_host)

@@ -9,12 +9,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
+from mesosctl.problems import Problem
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
-from mesosctl.tasks.refusal import Refusal, some
-from mesosctl.text import bracketed
+from mesosctl.text import bracketed, some
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     owners = _owners(facts)
     if owners and cluster.with_role(Role.ZOOKEEPER):
         yield from _other_ensemble(cluster, facts, owners)
@@ -27,15 +27,15 @@ def _owners(facts: Mapping[str, Facts]) -> list[Configured]:
     return [program for program in programs if program and program.started and program.zookeeper]
 
 
-def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Refusal]:
+def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[Configured]) -> Iterator[Problem]:
     members = [facts[host.name] for host in cluster.with_role(Role.ZOOKEEPER) if host.name in facts]
     before = sorted({server.rpartition(":")[0] for owner in owners for server in owner.zookeeper})
     known = {name for host in cluster.hosts for name in (host.name, bracketed(host.address))}
     known |= {address for member in members for address in _former_address(member)}
     if known.isdisjoint(before) and not any(map(_has_data, members)):
-        yield Refusal(
+        yield Problem(
             "zookeeper-replaced",
-            "",
+            (),
             f"the state of Mesos and Marathon is in ZooKeeper on {some(before, 'servers')}, and none of these "
             "servers is in the inventory: the new servers are empty, and every app would be forgotten",
             "keep the old servers in the inventory, add the new ones one at a time, then remove the old ones one at a "
@@ -44,12 +44,12 @@ def _other_ensemble(cluster: Cluster, facts: Mapping[str, Facts], owners: list[C
         )
 
 
-def _other_login(cluster: Cluster, owners: list[Configured]) -> Iterator[Refusal]:
+def _other_login(cluster: Cluster, owners: list[Configured]) -> Iterator[Problem]:
     logins = {hashlib.sha256(login.encode()).hexdigest() for login in zookeeper_logins(cluster)}
     if any(owner.login not in ("", *logins) for owner in owners):
-        yield Refusal(
+        yield Problem(
             "zookeeper-login",
-            "",
+            (),
             "Mesos and Marathon would log in to ZooKeeper as a different user, and could not change their data: no "
             "master would lead, and Marathon would not start",
             _way(cluster),

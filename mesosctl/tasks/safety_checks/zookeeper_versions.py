@@ -6,24 +6,24 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.tasks.refusal import Refusal
+from mesosctl.problems import Problem
 from mesosctl.tasks.zookeeper import members, snapshots, versions
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     yield from _stalling(cluster, facts)
     yield from _without_snapshot(cluster, facts)
 
 
-def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Servers that are all stopped read the same members when they start, so only a running ensemble is in danger."""
     serving = [host for host in facts.values() if host.zookeeper.serves]
     releases = [release for host in serving for release in (host.zookeeper.version, versions.declared(cluster, host))]
     faulty = next(filter(versions.stalls_with_new_members, releases), "")
     if faulty and members.changes(cluster, facts):
-        yield Refusal(
+        yield Problem(
             "zookeeper-version",
-            "",
+            (),
             f"with ZooKeeper {faulty}, a change of members can leave an ensemble that commits nothing "
             "(ZOOKEEPER-3829, fixed in 3.5.9 and 3.6.2)",
             "keep the current members, set zookeeper.tarball to a newer release and run `mesosctl upgrade`; then "
@@ -32,16 +32,16 @@ def _stalling(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]
         )
 
 
-def _without_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Refusal]:
+def _without_snapshot(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if cluster.zookeeper.settings.get(snapshots.SETTING) == "true":
         return
     for host in cluster.with_role(Role.ZOOKEEPER):
         if host.name not in facts or not (server := facts[host.name].zookeeper).lacks_snapshot:
             continue
         if not any(map(versions.needs_no_snapshot, (server.version, versions.declared(cluster, facts[host.name])))):
-            yield Refusal(
+            yield Problem(
                 "zookeeper-snapshot",
-                host.name,
+                (host.name,),
                 f"ZooKeeper has a transaction log, but no snapshot in {server.data_dir}: a release after 3.4 would not "
                 "start",
                 "if ZooKeeper 3.4 wrote these data, start the ensemble with 3.4 and run this again, or set "

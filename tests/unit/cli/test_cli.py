@@ -288,7 +288,7 @@ class TestReset:
         [refusal] = safety_checks.reset.refusals(
             cluster, [cluster.host("m2"), cluster.host("m3")], {"m2": its, "m3": its}
         )
-        assert refusal.what.startswith("m1 would be left without a quorum")
+        assert refusal.text.startswith("m1 would be left without a quorum")
         assert not list(safety_checks.reset.refusals(cluster, [cluster.host("m2")], {"m2": its}))
         assert not list(safety_checks.reset.refusals(cluster, cluster.hosts, {"m2": its})), "all go"
 

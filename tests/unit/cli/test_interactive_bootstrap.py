@@ -5,11 +5,11 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations import agent_logins
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import safety_checks
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.transport.host_key_scan import State
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
@@ -40,7 +40,7 @@ def trusted():
     return [host.name for host in load_inventory(Path("inventory.yaml")).hosts if host.host_keys]
 
 
-def result(check, host, severity=CheckSeverity.ERROR):
+def result(check, host, severity=Severity.ERROR):
     return CheckResult(check=check, host=host, severity=severity, message=f"about {check}", fix="repair it")
 
 
@@ -83,9 +83,9 @@ def test_a_limit_keeps_other_agents_from_being_asked_for_keys(mesosctl, hosts, q
 
 
 def test_a_failed_check_of_a_new_host_refuses_until_it_is_accepted(mesosctl, hosts, questions):
-    hosts.check_results = [result("disk", "m1"), result("disk", "m2"), result("memory", "a1", CheckSeverity.WARNING)]
+    hosts.check_results = [result("disk", "m1"), result("disk", "m2"), result("memory", "a1", Severity.WARNING)]
     said = mesosctl("bootstrap", 4).err
-    assert "m1-m2: about disk [disk]" in said
+    assert "m1, m2: about disk [disk]" in said
     assert "warning: a1: about memory [memory]" in said
     assert (hosts.written, hosts.locked, questions) == ([], [], [])
     assert "failed, and were accepted" in mesosctl("bootstrap --accept disk").out
@@ -110,7 +110,9 @@ def test_installed_and_silent_hosts_do_not_keep_a_running_cluster_from_being_rep
 def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(mesosctl, hosts, monkeypatch):
     monkeypatch.setattr(agent_logins, "masters_to_tell", lambda context: [context.cluster.host("m1")])
     monkeypatch.setattr(agent_logins.shared_login, "knows_logins", lambda facts: True)
-    monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: [Refusal("danger", "a1", "data is lost", "do not")])
+    monkeypatch.setattr(
+        safety_checks, "refusals", lambda *_, **__: [Problem("danger", ("a1",), "data is lost", "do not")]
+    )
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
     assert "[danger]" in mesosctl("bootstrap --yes --limit a1", 4).err
     assert hosts.written == []

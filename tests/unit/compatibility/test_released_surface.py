@@ -31,7 +31,7 @@ def test_a_missing_name_and_an_unrecorded_one_both_fail(offered: list[str], mess
 
 
 def test_an_id_counts_only_where_it_is_defined() -> None:
-    source = 'print("data"); Refusal("a", "host"); Refusal(f"b:{names}"); HostFailure(cause="c" if full else "d")'
+    source = 'print("data"); Problem("a", "host"); Problem(f"b:{names}"); HostFailure(cause="c" if full else "d")'
     assert set(defined_in(source)) == {"id refusal a", "id refusal b", "id cause c", "id cause d"}
 
 

@@ -10,10 +10,10 @@ import pytest
 from mesosctl.distribution.offline import requirements
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
-from mesosctl.inspection.check import CheckSeverity
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
+from mesosctl.problems import Severity
 from mesosctl.resources.types import File, Packages
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos import configuration, package
@@ -83,16 +83,16 @@ def test_a_system_without_packages_needs_a_mirror(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("distribution", "installed", "cgroup", "severity"),
     [
-        ("clusterd", False, "v2", CheckSeverity.OK),
-        ("clusterd", False, "v1", CheckSeverity.WARNING),
-        ("{packages: [aventer-mesos]}", False, "v2", CheckSeverity.OK),
-        ("preinstalled", True, "v2", CheckSeverity.OK),
-        ("preinstalled", False, "v2", CheckSeverity.ERROR),
-        ("{packages: [mesos]}", False, "v1", CheckSeverity.OK),
+        ("clusterd", False, "v2", Severity.OK),
+        ("clusterd", False, "v1", Severity.WARNING),
+        ("{packages: [aventer-mesos]}", False, "v2", Severity.OK),
+        ("preinstalled", True, "v2", Severity.OK),
+        ("preinstalled", False, "v2", Severity.ERROR),
+        ("{packages: [mesos]}", False, "v1", Severity.OK),
     ],
 )
 def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
-    tmp_path: Path, distribution: str, installed: bool, cgroup: str, severity: CheckSeverity
+    tmp_path: Path, distribution: str, installed: bool, cgroup: str, severity: Severity
 ) -> None:
     facts = {"h": replace(DEBIAN, clusterd=installed, cgroup=cgroup)}
     results = findings(loaded(tmp_path, f"distribution: {distribution}"), facts, {})

@@ -123,5 +123,5 @@ def test_engines_that_agents_cannot_use_are_refused(engine: DockerFacts, refusal
     facts = {"a1": replace(DEBIAN, docker_engine=engine)}
     (found,) = safety_checks.refusals(with_source("docker"), facts)
     assert (found.id, found.where) == (refusal, "a1")
-    assert reason in found.what
+    assert reason in found.text
     assert safety_checks.refusals(with_source("none"), facts) == []

@@ -21,6 +21,7 @@ from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
 from mesosctl.operations import reset
+from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, entry_words
 from mesosctl.resources.types import Directory, File, Resource, Service
 from mesosctl.runtime.agent.trash import TRASH
@@ -28,7 +29,6 @@ from mesosctl.runtime.agent.volume_keeper import CREATED
 from mesosctl.tasks import claims, ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import agent
-from mesosctl.tasks.refusal import Refusal
 from mesosctl.tasks.safety_checks import ownership
 
 NEW = assumed("debian")
@@ -71,7 +71,7 @@ class LocalHost:
     def files(self, below: str) -> set[str]:
         return {str(path.relative_to(self.folder)) for path in (self.folder / below).rglob("*") if path.is_file()}
 
-    def refusals(self, resources: list[Resource]) -> list[Refusal]:
+    def refusals(self, resources: list[Resource]) -> list[Problem]:
         lines = self.manifest.read_text().splitlines() if self.manifest.exists() else []
         facts = replace(NEW, ownership=OwnershipFacts(paths=frozenset(line.split()[1] for line in lines)))
         unit = File(path="/etc/systemd/system/newcomer.service", content="", notify=("newcomer",))
@@ -136,7 +136,7 @@ def test_a_configuration_file_of_others_is_refused_by_name(host: LocalHost, cont
     file = File(path=str(path), content="ours\n", notify=("newcomer",), **OWNER)
     refusals = host.refusals([file])
     assert [(refusal.id, refusal.may_be_accepted) for refusal in refusals] == [("service-foreign", True)] * is_refused
-    assert all(str(path) in refusal.what for refusal in refusals)
+    assert all(str(path) in refusal.text for refusal in refusals)
     assert host.refusals([replace(file, notify=("docker",))]) == []
     host.apply([file])
     assert host.refusals([replace(file, content="changed\n")]) == [] or content == "ours\n"
@@ -162,8 +162,8 @@ def test_a_file_as_its_package_ships_it_is_nobodys(host: LocalHost) -> None:
 def test_a_directory_must_be_empty_until_it_is_accepted(host: LocalHost, present: list[str], named: str) -> None:
     host.put(*(f"data/{path}" for path in present))
     nested = replace(host.data(), path=f"{host.data().path}/logs", entries=("inner",))
-    refusals = [refusal for refusal in host.refusals([host.data(), nested]) if "/logs" not in refusal.what]
-    assert [refusal.what.endswith(named) and refusal.may_be_accepted for refusal in refusals] == [True] * bool(named)
+    refusals = [refusal for refusal in host.refusals([host.data(), nested]) if "/logs" not in refusal.text]
+    assert [refusal.text.endswith(named) and refusal.may_be_accepted for refusal in refusals] == [True] * bool(named)
     host.apply([host.data(), nested])
     host.put("data/db/2")
     assert host.refusals([host.data(), nested]) == []

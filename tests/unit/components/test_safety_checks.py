@@ -59,7 +59,7 @@ def test_packages_that_would_be_removed() -> None:
     facts = {"a": replace(NEW, packages=found), "b": NEW, "c": replace(NEW, packages=found)}
     (refusal,) = safety_checks.refusals(cluster(hosts), facts)
     assert (refusal.id, refusal.where) == ("package-removal:containerd.io,docker-ce", "a, c")
-    assert refusal.what == "installing docker.io would remove containerd.io, docker-ce"
+    assert refusal.text == "installing docker.io would remove containerd.io, docker-ce"
     refuse(cluster(hosts), facts, accepted=[refusal.id])
     more = replace(found, removed=(*found.removed, "docker-compose-plugin"))
     with pytest.raises(RefusedError, match="docker-compose-plugin"):

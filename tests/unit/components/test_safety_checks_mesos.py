@@ -34,9 +34,9 @@ from mesosctl.model import (
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
 from mesosctl.operations.restore import check_login
+from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
-from mesosctl.tasks.safety_checks import Refusal
 
 NEW = assumed("debian")
 ENSEMBLE = tuple(
@@ -83,7 +83,7 @@ def in_place(made: Cluster, name: str, *, runtime: str = "bundled", **changes: A
 
 def ids(made: Cluster, facts: Mapping[str, Facts]) -> list[str]:
     found = safety_checks.refusals(made, facts)
-    assert all(refusal.what and refusal.fix for refusal in found)
+    assert all(refusal.text and refusal.fix for refusal in found)
     return [refusal.id for refusal in found]
 
 
@@ -161,7 +161,7 @@ def test_following_the_steps_leads_there_through_valid_inventories(before: int, 
         assert steps < 10
 
 
-def _refusal(have: int, quorum: int, want: int, wanted: int = 0) -> Refusal | None:
+def _refusal(have: int, quorum: int, want: int, wanted: int = 0) -> Problem | None:
     hosts = [host(f"m{n}", Role.MASTER if n <= want else Role.AGENT) for n in range(1, max(have, want) + 1)]
     old = cluster(*masters(have), mesos=Mesos(quorum=quorum))
     facts = {its.name: in_place(old, its.name, runtime="apache", data={LOG}) for its in masters(have)}
@@ -187,7 +187,7 @@ def test_a_master_that_left_the_inventory_still_votes() -> None:
     less = replace(made, hosts=made.hosts[:-1])
     [refusal] = safety_checks.refusals(less, {"m1": facts["m1"], "m2": facts["m2"]})
     assert refusal.id == "mesos-master-left"
-    assert "10.0.0.3" in refusal.what
+    assert "10.0.0.3" in refusal.text
 
 
 REGISTRY = "/var/lib/mesos/registry"
@@ -253,7 +253,7 @@ def test_changes_that_end_tasks(runtime: str, agent: dict[str, Any], refused: li
     found = safety_checks.refusals(made, {"a1": in_place(old, "a1", runtime=runtime, tasks=TASKS)})
     assert [refusal.id for refusal in found] == refused
     if refused and refused != ["agent-identity"]:
-        assert "web.0, web.1, web.2, web.3, web.4 … (7 tasks)" in found[0].what
+        assert "web.0, web.1, web.2, web.3, web.4 … (7 tasks)" in found[0].text
         assert found[0].may_be_accepted
         assert ids(made, {"a1": in_place(old, "a1", runtime=runtime)}) == [], "an empty agent loses nothing"
 
@@ -262,7 +262,7 @@ def test_a_copy_of_an_agent_is_recognized_and_the_tasks_of_the_original_are_not_
     made = cluster(AGENT, replace(AGENT, name="a2", address="10.9.9.9"))
     [refusal] = safety_checks.refusals(made, {"a2": in_place(made, "a1", tasks=TASKS)})
     assert (refusal.id, refusal.where) == ("agent-identity", "a2")
-    assert "the state of the agent on a1" in refusal.what
+    assert "the state of the agent on a1" in refusal.text
     assert "drain" not in refusal.fix
 
 
@@ -271,7 +271,7 @@ def test_a_host_that_loses_the_role() -> None:
     made = cluster(host("a1", Role.MARATHON), host("m1", Role.MASTER))
     [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", tasks=("web.1",))})
     assert (refusal.id, refusal.where) == ("agent-removed", "a1")
-    assert refusal.what.endswith("These tasks would end: web.1")
+    assert refusal.text.endswith("These tasks would end: web.1")
     assert ids(made, {"a1": in_place(old, "a1")}) == []
 
 
@@ -280,7 +280,7 @@ def test_volumes_outlive_tasks() -> None:
     made = replace(old, mesos=Mesos(agent=MesosAgent(work_dir="/srv/a")))
     [refusal] = safety_checks.refusals(made, {"a1": in_place(old, "a1", volume_paths=("/v/1", "/v/2"))})
     assert refusal.id == "agent-work-dir"
-    assert "2 persistent volumes would be lost" in refusal.what
+    assert "2 persistent volumes would be lost" in refusal.text
 
 
 def test_switching_tls_on_and_off() -> None:
@@ -290,7 +290,7 @@ def test_switching_tls_on_and_off() -> None:
         facts = {name: in_place(before, name, tasks=(f"t{name}",)) for name in ("a1", "a2")}
         [refusal] = safety_checks.refusals(now, facts)
         assert (refusal.id, refusal.where) == ("agent-tls", "a1, a2")
-        assert "ta1, ta2" in refusal.what
+        assert "ta1, ta2" in refusal.text
 
 
 def test_asking_for_credentials_ends_pods_and_unknown_frameworks() -> None:
@@ -304,7 +304,7 @@ def test_asking_for_credentials_ends_pods_and_unknown_frameworks() -> None:
     assert ids(made(frameworks=False, operators="none"), facts) == []
     [refusal] = safety_checks.refusals(made(frameworks=False), facts)
     assert refusal.id == "agent-authentication"
-    assert refusal.what.endswith("These tasks would end: pod")
+    assert refusal.text.endswith("These tasks would end: pod")
     assert ids(made(operators="none"), facts) == ["framework-authentication"]
 
 
@@ -376,7 +376,7 @@ def test_a_running_server_is_not_replaced_by_a_service_without_a_program() -> No
     programs = {"mesos-master": "apache", "mesos-agent": "apache"}
     found = safety_checks.refusals(made, {"h1": has(strangers=strangers, present=programs)})
     assert [(refusal.id, refusal.may_be_accepted) for refusal in found] == [("mesos-program", False)]
-    assert "/usr/local/marathon/bin/start" in found[-1].what
+    assert "/usr/local/marathon/bin/start" in found[-1].text
 
 
 @pytest.mark.parametrize(

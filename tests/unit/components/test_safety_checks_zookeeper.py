@@ -12,6 +12,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.facts.ownership import ForeignDirectory, OwnershipFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role, Zookeeper
+from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.zookeeper import members
@@ -48,9 +49,9 @@ def without_data(number: int, ensemble: list[int]) -> Facts:
     return member(number, ensemble, "silent", directories={DATA: DataDirectory(path=DATA)})
 
 
-def found(declared: Cluster, facts: dict[int, Facts]) -> list[safety_checks.Refusal]:
+def found(declared: Cluster, facts: dict[int, Facts]) -> list[Problem]:
     refusals = safety_checks.refusals(declared, {f"z{number}": its for number, its in facts.items()})
-    assert all(refusal.what and refusal.fix for refusal in refusals)
+    assert all(refusal.text and refusal.fix for refusal in refusals)
     return refusals
 
 
@@ -227,7 +228,7 @@ def test_a_directory_that_cannot_be_read_is_unknown() -> None:
     unread = {DATA: DataDirectory(path=DATA, unread="cannot open directory: Permission denied")}
     (refusal,) = found(cluster([1]), {1: member(1, [1], "silent", directories=unread)})
     assert refusal.id == "zookeeper-unknown"
-    assert "Permission denied" in refusal.what
+    assert "Permission denied" in refusal.text
 
 
 def test_data_that_were_there_are_missed() -> None:
@@ -314,7 +315,7 @@ def theirs(**its: object) -> Facts:
 def test_the_data_of_a_foreign_server_are_moved_only_if_that_is_accepted() -> None:
     (refusal,) = found(cluster([1], client_port=2182), {1: theirs(processes=(), mode="silent")})
     assert (refusal.id, refusal.where, refusal.may_be_accepted) == ("zookeeper-foreign", "z1", True)
-    assert DATA in refusal.what
+    assert DATA in refusal.text
 
 
 @pytest.mark.parametrize(
@@ -340,7 +341,7 @@ def test_a_server_that_was_started_by_hand_can_be_taken_over_where_it_is() -> No
     (refusal,) = found(cluster([1], client_port=2182), {1: facts})
     assert (refusal.id, refusal.may_be_accepted) == ("zookeeper-foreign", False)
     for word in ("session-3.scope", "process 7", "2181", DATA):
-        assert word in refusal.what
+        assert word in refusal.text
 
 
 def test_own_servers_are_never_foreign() -> None:

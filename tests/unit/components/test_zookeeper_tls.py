@@ -15,11 +15,12 @@ from mesosctl.cli.setup.render import render
 from mesosctl.engine.scripts import script
 from mesosctl.facts import assumed
 from mesosctl.facts.zookeeper import ZooKeeperFacts
-from mesosctl.inspection.check import CheckSeverity, zookeeper_tls
+from mesosctl.inspection.check import zookeeper_tls
 from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import TlsPhase
+from mesosctl.problems import Severity
 from mesosctl.resources.types import File, FileReverted
 from mesosctl.security import certificates, vault
 from mesosctl.tasks import resources_of, stage
@@ -183,12 +184,12 @@ def test_old_releases_do_without_tls(declare, more, system, running, old):
 @pytest.mark.parametrize(
     ("more", "phase", "severity", "words"),
     [
-        (SECURE, REQUIRED, CheckSeverity.OK, "also accepts clients without it"),
-        (SECURE, USED, CheckSeverity.WARNING, "z1 does not require TLS"),
-        (WITHOUT, OFF, CheckSeverity.WARNING, "zookeeper.tls is off"),
-        (APACHE, REQUIRED, CheckSeverity.WARNING, "Apache Mesos cannot"),
-        (tarball("3.4.14"), OFF, CheckSeverity.WARNING, "3.4.14 is too old"),
-        (SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}", OFF, CheckSeverity.WARNING, "has sslQuorum"),
+        (SECURE, REQUIRED, Severity.OK, "also accepts clients without it"),
+        (SECURE, USED, Severity.WARNING, "z1 does not require TLS"),
+        (WITHOUT, OFF, Severity.WARNING, "zookeeper.tls is off"),
+        (APACHE, REQUIRED, Severity.WARNING, "Apache Mesos cannot"),
+        (tarball("3.4.14"), OFF, Severity.WARNING, "3.4.14 is too old"),
+        (SECURE + "zookeeper: {settings: {sslQuorum: 'true'}}", OFF, Severity.WARNING, "has sslQuorum"),
     ],
 )
 def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words):

@@ -25,7 +25,7 @@ from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection.check import CHECKS, CheckResult, CheckSeverity, repair
+from mesosctl.inspection.check import CHECKS, CheckResult, repair
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.check.host import java_release
 from mesosctl.model import (
@@ -48,10 +48,10 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.expiry import Expiry
+from mesosctl.problems import Problem, Severity
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Block, Packages, Service
 from mesosctl.tasks import ports, safety_checks
-from mesosctl.tasks.safety_checks import Refusal
 
 SERVER = frozenset({Role.ZOOKEEPER, Role.MASTER, Role.MARATHON})
 HOSTS = (
@@ -101,7 +101,7 @@ def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, li
 
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
     found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.host]
-    assert {finding.severity for finding in found} == {CheckSeverity.OK}
+    assert {finding.severity for finding in found} == {Severity.OK}
     of_hosts = [check.id for check in CHECKS if check.id not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
     assert [finding.check for finding in found if finding.host == "m1"] == of_hosts
 
@@ -115,7 +115,7 @@ class TestAuthentication:
 
     def test_an_open_cluster(self) -> None:
         found = self.finding()
-        assert (found.host, found.severity) == ("", CheckSeverity.WARNING)
+        assert (found.host, found.severity) == ("", Severity.WARNING)
         assert "2181 (ZooKeeper's clients) can change any app" in found.message
         assert "5050 (the master), 5051 (the agent) or 8080 (Marathon) can run commands" in found.message
 
@@ -127,7 +127,7 @@ class TestAuthentication:
         closed = self.finding(
             mesos=mesos, zookeeper=zookeeper, marathon=MarathonSettings(flags={"http_credentials": "ops:secret"})
         )
-        assert closed.severity is CheckSeverity.OK
+        assert closed.severity is Severity.OK
 
 
 HELD = (*GOOD.listeners, ListeningPort(8080, "*", "nginx", 99))
@@ -150,171 +150,169 @@ def tried(result: TrialResult) -> dict[str, Any]:
     return {"proxy": ProxyFacts(trials=(ProxyTrial(proxy="p", result=result, message="the answer", fix="the fix"),))}
 
 
-TABLE: list[tuple[str, str, dict[str, Any], CheckSeverity, str]] = [
+TABLE: list[tuple[str, str, dict[str, Any], Severity, str]] = [
     # check, host, facts that differ, severity, what the message says
-    ("lock", "m1", {"lock": f"R1 C {EXPIRES} 1 ann@box"}, CheckSeverity.WARNING, "ann@box is working on it"),
-    ("lock", "m1", {"lock": "R1 C 1000 1 ann@box"}, CheckSeverity.OK, "expired"),
-    ("address", "m1", {"network": NetworkFacts(addresses=("10.9.0.1",))}, CheckSeverity.ERROR, "it has 10.9.0.1"),
-    ("docker-network", "a1", BRIDGED, CheckSeverity.ERROR, "m1 (10.0.0.1)"),
-    ("mounts", "m1", {"mounts": {"/usr": Mount("/usr", frozenset({"ro"}))}}, CheckSeverity.ERROR, "read-only"),
-    ("mounts", "a1", {"mounts": {"/opt": NOEXEC}}, CheckSeverity.ERROR, "installed in /opt"),
-    ("mounts", "a1", {"mounts": {"/var/lib/mesos/agent": NOEXEC}}, CheckSeverity.WARNING, "status 126"),
-    ("mounts", "m1", {"mounts": {"/var/lib/mesos": NOEXEC}}, CheckSeverity.OK, "writable"),
-    ("sudo", "m1", {"sudo_logs_input": True}, CheckSeverity.WARNING, "log_input"),
-    ("certificates", "m1", {"certificates": (Expiry("host", EXPIRES + 90 * 86_400),)}, CheckSeverity.OK, "valid until"),
+    ("lock", "m1", {"lock": f"R1 C {EXPIRES} 1 ann@box"}, Severity.WARNING, "ann@box is working on it"),
+    ("lock", "m1", {"lock": "R1 C 1000 1 ann@box"}, Severity.OK, "expired"),
+    ("address", "m1", {"network": NetworkFacts(addresses=("10.9.0.1",))}, Severity.ERROR, "it has 10.9.0.1"),
+    ("docker-network", "a1", BRIDGED, Severity.ERROR, "m1 (10.0.0.1)"),
+    ("mounts", "m1", {"mounts": {"/usr": Mount("/usr", frozenset({"ro"}))}}, Severity.ERROR, "read-only"),
+    ("mounts", "a1", {"mounts": {"/opt": NOEXEC}}, Severity.ERROR, "installed in /opt"),
+    ("mounts", "a1", {"mounts": {"/var/lib/mesos/agent": NOEXEC}}, Severity.WARNING, "status 126"),
+    ("mounts", "m1", {"mounts": {"/var/lib/mesos": NOEXEC}}, Severity.OK, "writable"),
+    ("sudo", "m1", {"sudo_logs_input": True}, Severity.WARNING, "log_input"),
+    ("certificates", "m1", {"certificates": (Expiry("host", EXPIRES + 90 * 86_400),)}, Severity.OK, "valid until"),
     (
         "certificates",
         "m1",
         {"certificates": (Expiry("authority", EXPIRES),)},
-        CheckSeverity.WARNING,
+        Severity.WARNING,
         "authority expires",
     ),
-    ("certificates", "a1", {"certificates": (Expiry("host", 1000),)}, CheckSeverity.ERROR, "expired on 1970-01-01"),
-    ("python", "a1", {"replaced_python": "/usr/bin/python3.10"}, CheckSeverity.ERROR, "python3.10, was removed"),
-    ("names", "m1", {"cloud_init_hosts": True}, CheckSeverity.WARNING, "cloud-init rewrites"),
-    ("names", "m1", {"names": {"m1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.ERROR, "m1 no longer"),
-    ("names", "m1", {"names": {"a1": ()}, "enabled": frozenset({"marathon"})}, CheckSeverity.OK, "not resolve yet"),
-    ("os", "m1", {"family": "", "os_id": "arch"}, CheckSeverity.ERROR, "arch"),
-    ("os", "m1", {"os_id": "centos", "os_version": "7"}, CheckSeverity.WARNING, "mirrors"),
-    ("os", "m1", {"package_manager": ""}, CheckSeverity.ERROR, "no apt, dnf or yum"),
-    ("tools", "a1", {"missing_programs": frozenset({"tar"})}, CheckSeverity.WARNING, "not installed yet: tar"),
-    ("hardening", "a1", {"hardening": frozenset({"fapolicyd", "fips"})}, CheckSeverity.WARNING, "FIPS mode is on"),
-    ("python", "a1", {"pythons": ()}, CheckSeverity.WARNING, "python3.11 is not installed yet"),
-    ("python", "a1", {"os_version": "11", "pythons": (("/usr/bin/python3.9", "3.9.2"),)}, CheckSeverity.ERROR, "3.9.2"),
-    ("python", "a1", {"pythons": (("/opt/python3.13", "3.13.1"),)}, CheckSeverity.OK, "3.13.1"),
-    ("java", "m1", {"java": ""}, CheckSeverity.OK, "will be installed"),
-    ("java", "m1", {"java": "1.7.0_80"}, CheckSeverity.ERROR, "too old"),
-    ("java", "a1", {"java": "1.7.0_80"}, CheckSeverity.OK, "not needed"),
-    ("docker", "a1", {"docker": ""}, CheckSeverity.OK, "will be installed"),
-    ("docker", "m1", {"docker": ""}, CheckSeverity.OK, "not needed"),
-    ("memory", "m1", {"memory_mb": 1024}, CheckSeverity.WARNING, "1024 MB; the host's roles need about 2176 MB"),
-    ("memory", "a1", {"memory_mb": 1024}, CheckSeverity.OK, "768"),
-    ("disk", "m1", {"disk_free_mb": {"/": 50000, "/var": 300}}, CheckSeverity.ERROR, "300 MB free in /var"),
-    ("disk", "m1", {"disk_free_mb": {"/": 1500}}, CheckSeverity.WARNING, "1500 MB"),
-    ("disk", "m1", {"disk_free_mb": {}}, CheckSeverity.WARNING, "does not report"),
-    ("cgroups", "a1", {"cgroup": ""}, CheckSeverity.ERROR, "no control groups"),
-    ("cgroups", "m1", {"cgroup": ""}, CheckSeverity.OK, "not needed"),
-    ("cgroups", "a1", {}, CheckSeverity.OK, "v2"),
-    ("cgroups", "a1", {"memory_cgroup": False}, CheckSeverity.OK, "v2"),
-    ("firewall", "a1", {"firewall": FirewallFacts(ufw=True)}, CheckSeverity.WARNING, "31000-32000 (the tasks)"),
-    ("selinux", "m1", {"selinux": "enforcing"}, CheckSeverity.WARNING, "enforcing, not permissive"),
-    ("selinux", "m1", {"selinux": "disabled"}, CheckSeverity.WARNING, "needs a reboot"),
-    ("selinux", "m1", {"selinux": "permissive"}, CheckSeverity.OK, "permissive"),
-    ("clock-skew", "m1", {"clock": 3.5}, CheckSeverity.ERROR, "3.5 s ahead of the median of 3 hosts; the limit is 2 s"),
-    ("clock-skew", "m1", {"clock": -90.0}, CheckSeverity.ERROR, "90.0 s behind"),
-    ("clock-skew", "m1", {"clock": 1.9}, CheckSeverity.OK, "1.9 s"),
+    ("certificates", "a1", {"certificates": (Expiry("host", 1000),)}, Severity.ERROR, "expired on 1970-01-01"),
+    ("python", "a1", {"replaced_python": "/usr/bin/python3.10"}, Severity.ERROR, "python3.10, was removed"),
+    ("names", "m1", {"cloud_init_hosts": True}, Severity.WARNING, "cloud-init rewrites"),
+    ("names", "m1", {"names": {"m1": ()}, "enabled": frozenset({"marathon"})}, Severity.ERROR, "m1 no longer"),
+    ("names", "m1", {"names": {"a1": ()}, "enabled": frozenset({"marathon"})}, Severity.OK, "not resolve yet"),
+    ("os", "m1", {"family": "", "os_id": "arch"}, Severity.ERROR, "arch"),
+    ("os", "m1", {"os_id": "centos", "os_version": "7"}, Severity.WARNING, "mirrors"),
+    ("os", "m1", {"package_manager": ""}, Severity.ERROR, "no apt, dnf or yum"),
+    ("tools", "a1", {"missing_programs": frozenset({"tar"})}, Severity.WARNING, "not installed yet: tar"),
+    ("hardening", "a1", {"hardening": frozenset({"fapolicyd", "fips"})}, Severity.WARNING, "FIPS mode is on"),
+    ("python", "a1", {"pythons": ()}, Severity.WARNING, "python3.11 is not installed yet"),
+    ("python", "a1", {"os_version": "11", "pythons": (("/usr/bin/python3.9", "3.9.2"),)}, Severity.ERROR, "3.9.2"),
+    ("python", "a1", {"pythons": (("/opt/python3.13", "3.13.1"),)}, Severity.OK, "3.13.1"),
+    ("java", "m1", {"java": ""}, Severity.OK, "will be installed"),
+    ("java", "m1", {"java": "1.7.0_80"}, Severity.ERROR, "too old"),
+    ("java", "a1", {"java": "1.7.0_80"}, Severity.OK, "not needed"),
+    ("docker", "a1", {"docker": ""}, Severity.OK, "will be installed"),
+    ("docker", "m1", {"docker": ""}, Severity.OK, "not needed"),
+    ("memory", "m1", {"memory_mb": 1024}, Severity.WARNING, "1024 MB; the host's roles need about 2176 MB"),
+    ("memory", "a1", {"memory_mb": 1024}, Severity.OK, "768"),
+    ("disk", "m1", {"disk_free_mb": {"/": 50000, "/var": 300}}, Severity.ERROR, "300 MB free in /var"),
+    ("disk", "m1", {"disk_free_mb": {"/": 1500}}, Severity.WARNING, "1500 MB"),
+    ("disk", "m1", {"disk_free_mb": {}}, Severity.WARNING, "does not report"),
+    ("cgroups", "a1", {"cgroup": ""}, Severity.ERROR, "no control groups"),
+    ("cgroups", "m1", {"cgroup": ""}, Severity.OK, "not needed"),
+    ("cgroups", "a1", {}, Severity.OK, "v2"),
+    ("cgroups", "a1", {"memory_cgroup": False}, Severity.OK, "v2"),
+    ("firewall", "a1", {"firewall": FirewallFacts(ufw=True)}, Severity.WARNING, "31000-32000 (the tasks)"),
+    ("selinux", "m1", {"selinux": "enforcing"}, Severity.WARNING, "enforcing, not permissive"),
+    ("selinux", "m1", {"selinux": "disabled"}, Severity.WARNING, "needs a reboot"),
+    ("selinux", "m1", {"selinux": "permissive"}, Severity.OK, "permissive"),
+    ("clock-skew", "m1", {"clock": 3.5}, Severity.ERROR, "3.5 s ahead of the median of 3 hosts; the limit is 2 s"),
+    ("clock-skew", "m1", {"clock": -90.0}, Severity.ERROR, "90.0 s behind"),
+    ("clock-skew", "m1", {"clock": 1.9}, Severity.OK, "1.9 s"),
     (
         "time-sync",
         "m1",
         {"time_synchronised": False},
-        CheckSeverity.WARNING,
+        Severity.WARNING,
         "chronyd is running, but the clock is not synchronised",
     ),
-    ("time-sync", "m1", {"time_synchronised": False, "container": True}, CheckSeverity.OK, "container"),
-    ("time-sync", "m1", {"time_synchronised": None, "time_service": ""}, CheckSeverity.WARNING, "no time service"),
+    ("time-sync", "m1", {"time_synchronised": False, "container": True}, Severity.OK, "container"),
+    ("time-sync", "m1", {"time_synchronised": None, "time_service": ""}, Severity.WARNING, "no time service"),
     (
         "time-sync",
         "m1",
         {"time_synchronised": None, "time_service": "ntp failed"},
-        CheckSeverity.WARNING,
+        Severity.WARNING,
         "ntp is failed",
     ),
-    ("time-sync", "m1", {"time_synchronised": None}, CheckSeverity.OK, "chronyd runs"),
-    ("names", "m1", {"names": NAMES | {"a1": ("10.6.6.6",)}}, CheckSeverity.WARNING, "a1 is 10.6.6.6 here, 10.0.0.3"),
-    ("names", "m1", {"names": NAMES | {"a1": ("10.6.6.6", "10.0.0.3")}}, CheckSeverity.WARNING, "a1 is 10.6.6.6"),
-    ("names", "m1", {"names": NAMES | {"m1": ("127.0.1.1",)}}, CheckSeverity.OK, "all 3"),
-    ("names", "m1", {"names": NAMES | {"a1": ()}}, CheckSeverity.OK, "bootstrap will add"),
-    ("ports", "m1", {"listeners": HELD}, CheckSeverity.ERROR, "8080 (Marathon) is in use by nginx, process 99"),
-    ("ports", "a1", {"listeners": HELD}, CheckSeverity.OK, "5051 free"),
+    ("time-sync", "m1", {"time_synchronised": None}, Severity.OK, "chronyd runs"),
+    ("names", "m1", {"names": NAMES | {"a1": ("10.6.6.6",)}}, Severity.WARNING, "a1 is 10.6.6.6 here, 10.0.0.3"),
+    ("names", "m1", {"names": NAMES | {"a1": ("10.6.6.6", "10.0.0.3")}}, Severity.WARNING, "a1 is 10.6.6.6"),
+    ("names", "m1", {"names": NAMES | {"m1": ("127.0.1.1",)}}, Severity.OK, "all 3"),
+    ("names", "m1", {"names": NAMES | {"a1": ()}}, Severity.OK, "bootstrap will add"),
+    ("ports", "m1", {"listeners": HELD}, Severity.ERROR, "8080 (Marathon) is in use by nginx, process 99"),
+    ("ports", "a1", {"listeners": HELD}, Severity.OK, "5051 free"),
     (
         "ports",
         "m1",
         {"listeners": (ListeningPort(5050, "00000000", "", 0),)},
-        CheckSeverity.WARNING,
+        Severity.WARNING,
         "an unknown process",
     ),
     (
         "ports",
         "m1",
         {"listeners": (ListeningPort(22, "*", "dropbear", 7),)},
-        CheckSeverity.ERROR,
+        Severity.ERROR,
         "22 (sshd) is in use by dropbear",
     ),
     (
         "node-ports",
         "a1",
         {"port_probes": {("10.0.0.1", 2181): "silent"}},
-        CheckSeverity.ERROR,
+        Severity.ERROR,
         "no connection to m1:2181",
     ),
-    ("node-ports", "a1", {"port_probes": {("10.0.0.1", 2181): "refused"}}, CheckSeverity.OK, "0 connections"),
+    ("node-ports", "a1", {"port_probes": {("10.0.0.1", 2181): "refused"}}, Severity.OK, "0 connections"),
     (
         "node-ports",
         "m1",
         {"port_probes": {("10.0.0.3", 22): "refused"}},
-        CheckSeverity.ERROR,
+        Severity.ERROR,
         "although a program is listening",
     ),
-    ("node-ports", "m1", {"port_probes": {("10.0.0.3", 22): "open"}}, CheckSeverity.OK, "1 connection"),
-    ("proxy", "m1", tried(TrialResult.REFUSED), CheckSeverity.ERROR, "the answer"),
-    ("proxy", "m1", tried(TrialResult.UNREACHABLE), CheckSeverity.WARNING, "the answer"),
-    ("proxy-override", "m1", {"proxy": ProxyFacts(overrides=(OVERRIDE,))}, CheckSeverity.WARNING, "apt.conf wins"),
-    ("package-source", "m1", {"sources": {}}, CheckSeverity.WARNING, "no package sources"),
+    ("node-ports", "m1", {"port_probes": {("10.0.0.3", 22): "open"}}, Severity.OK, "1 connection"),
+    ("proxy", "m1", tried(TrialResult.REFUSED), Severity.ERROR, "the answer"),
+    ("proxy", "m1", tried(TrialResult.UNREACHABLE), Severity.WARNING, "the answer"),
+    ("proxy-override", "m1", {"proxy": ProxyFacts(overrides=(OVERRIDE,))}, Severity.WARNING, "apt.conf wins"),
+    ("package-source", "m1", {"sources": {}}, Severity.WARNING, "no package sources"),
     (
         "package-source",
         "m1",
         {"sources": {"http://m/x": "Connection refused"}},
-        CheckSeverity.ERROR,
+        Severity.ERROR,
         "Connection refused",
     ),
-    ("safety", "m1", {"zookeeper": OTHER_ID}, CheckSeverity.ERROR, "has the id 7, the inventory says 1"),
+    ("safety", "m1", {"zookeeper": OTHER_ID}, Severity.ERROR, "has the id 7, the inventory says 1"),
 ]
 
 
 @pytest.mark.parametrize(("check", "host", "facts", "severity", "says"), TABLE)
 def test_findings_follow_from_facts(
-    check: str, host: str, facts: dict[str, Any], severity: CheckSeverity, says: str
+    check: str, host: str, facts: dict[str, Any], severity: Severity, says: str
 ) -> None:
     found = [finding for finding in look(host, **facts)[check] if finding.severity is severity]
     assert len(found) == 1
     assert says in found[0].message
-    assert bool(found[0].fix) == (severity is not CheckSeverity.OK)
+    assert bool(found[0].fix) == (severity is not Severity.OK)
 
 
 def test_every_check_has_a_case_that_is_not_in_order() -> None:
-    tried = {check for check, _, _, severity, _ in TABLE if severity is not CheckSeverity.OK}
+    tried = {check for check, _, _, severity, _ in TABLE if severity is not Severity.OK}
     assert tried == {check.id for check in CHECKS} - {"ssh", "docker", *OF_THE_CLUSTER}
 
 
 class TestSafety:
     """The safety checks of bootstrap, whichever there are."""
 
-    def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Refusal, **changes: Any) -> list[CheckResult]:
+    def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Problem, **changes: Any) -> list[CheckResult]:
         monkeypatch.setattr(safety_checks, "refusals", lambda cluster, facts, in_steps: list(refusals))
         everyone = {host.name: replace(GOOD, **changes) for host in HOSTS}
         return [finding for finding in findings(cluster(), everyone, {}) if finding.check == "safety"]
 
     def test_each_host_that_is_named_has_a_finding(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        found = self.findings(monkeypatch, Refusal("some-rule", "m2, a1", "its data would go", "keep it"))
+        found = self.findings(monkeypatch, Problem("some-rule", ("m2", "a1"), "its data would go", "keep it"))
         assert [(finding.host, finding.severity, finding.refusal) for finding in found] == [
-            ("m1", CheckSeverity.OK, ""),
-            ("m2", CheckSeverity.ERROR, "some-rule"),
-            ("a1", CheckSeverity.ERROR, "some-rule"),
+            ("m1", Severity.OK, ""),
+            ("m2", Severity.ERROR, "some-rule"),
+            ("a1", Severity.ERROR, "some-rule"),
         ]
         assert (found[1].message, found[1].fix) == ("its data would go", "keep it")
 
     def test_findings_about_the_cluster_have_no_host(self, monkeypatch: pytest.MonkeyPatch) -> None:
-        refusal = Refusal("some-rule", "", "all would go", "wait", may_be_accepted=True)
+        refusal = Problem("some-rule", (), "all would go", "wait", may_be_accepted=True)
         [finding] = self.findings(monkeypatch, refusal)
         assert (finding.host, finding.fix) == ("", "wait; to do it anyway: bootstrap --accept some-rule")
-        [finding] = self.findings(monkeypatch, Refusal("some-rule", "a1, … (9 agents)", "they would not start", "x"))
-        assert (finding.host, finding.message) == ("", "a1, … (9 agents): they would not start")
 
     def test_a_limited_check_knows_of_the_other_members(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(
             safety_checks,
             "refusals",
-            lambda cluster, facts, in_steps: [Refusal("seen", "", " ".join(sorted(facts)), "x")],
+            lambda cluster, facts, in_steps: [Problem("seen", (), " ".join(sorted(facts)), "x")],
         )
         found = findings(cluster(), {"m2": GOOD}, {}, {"m1": GOOD})
         assert {finding.host for finding in found} == {"m2", ""}
@@ -322,14 +320,14 @@ class TestSafety:
 
     def test_an_error_is_reported_once(self) -> None:
         found = look("a1", os_version="11", pythons=(("/usr/bin/python3.9", "3.9.2"),))
-        assert found["python"][0].severity is CheckSeverity.ERROR
+        assert found["python"][0].severity is Severity.ERROR
         assert "safety" not in found
 
 
 def test_a_port_is_fine_with_the_clusters_own_service() -> None:
     mine = (ListeningPort(2181, "*", "java", 7), ListeningPort(5050, "*", "mesos-master", 8), *GOOD.listeners)
     ours = OwnershipFacts(own_ports=frozenset({2181, 5050}))
-    assert [finding.severity for finding in look("m1", listeners=mine, ownership=ours)["ports"]] == [CheckSeverity.OK]
+    assert [finding.severity for finding in look("m1", listeners=mine, ownership=ours)["ports"]] == [Severity.OK]
     other = look("m1", listeners=mine, ownership=OwnershipFacts(own_ports=frozenset({5050})))["ports"]
     assert "2181 (ZooKeeper's clients) is in use by java, process 7" in other[0].message
 
@@ -339,7 +337,7 @@ def test_a_loopback_listener_is_not_mistaken_for_a_firewall() -> None:
     everyone["a1"] = replace(GOOD, listeners=(ListeningPort(5051, "127.0.0.1", "mesos-agent", 5),))
     everyone["m1"] = replace(GOOD, port_probes={("10.0.0.3", 5051): "refused"})
     found = [item for item in findings(cluster(), everyone, {}) if (item.check, item.host) == ("node-ports", "m1")]
-    assert [item.severity for item in found] == [CheckSeverity.OK]
+    assert [item.severity for item in found] == [Severity.OK]
 
 
 @pytest.mark.parametrize(
@@ -354,13 +352,13 @@ def test_contradictions_to_the_inventory_are_errors(
     made: Cluster, host: str, facts: dict[str, Any], check: str, says: str
 ) -> None:
     [finding] = look(host, made, **facts)[check]
-    assert finding.severity is CheckSeverity.ERROR
+    assert finding.severity is Severity.ERROR
     assert says in finding.message
 
 
 def test_an_agent_without_the_docker_containerizer_needs_none() -> None:
     made = cluster(docker=DockerSettings(source="none"), mesos=Mesos(agent=MesosAgent(containerizers=("mesos",))))
-    assert look("a1", made, docker="")["docker"][0].severity is CheckSeverity.OK
+    assert look("a1", made, docker="")["docker"][0].severity is Severity.OK
 
 
 @pytest.mark.parametrize(
@@ -370,7 +368,7 @@ def test_a_host_that_cannot_be_asked(cause: str, checks: list[str]) -> None:
     failure = HostFailure(cause=cause, message="what was seen", fix="what to do")
     found = [item for item in findings(cluster(), {"m2": GOOD}, {"m1": failure}) if item.host == "m1"]
     assert [item.check for item in found] == checks
-    assert found[-1].severity is CheckSeverity.ERROR
+    assert found[-1].severity is Severity.ERROR
     assert found[-1].message == f"{cause}: what was seen"
     assert found[-1].fix == "what to do"
 
@@ -378,7 +376,7 @@ def test_a_host_that_cannot_be_asked(cause: str, checks: list[str]) -> None:
 def test_a_host_that_is_down_is_not_blamed_on_a_firewall() -> None:
     facts = replace(GOOD, port_probes={("10.0.0.2", 2888): "silent"})
     found = findings(cluster(), {"m1": facts}, {"m2": HostFailure(cause="timeout", message="")})
-    assert [item.severity for item in found if item.check == "node-ports"] == [CheckSeverity.OK]
+    assert [item.severity for item in found if item.check == "node-ports"] == [Severity.OK]
 
 
 def test_java_releases() -> None:
@@ -568,11 +566,11 @@ def test_the_program_reads_every_variable_of_its_head() -> None:
 @pytest.mark.parametrize(
     ("agent", "severity"),
     [
-        ({}, CheckSeverity.ERROR),
-        ({"containerizers": ("mesos",), "flags": {"systemd_enable_support": "false"}}, CheckSeverity.OK),
+        ({}, Severity.ERROR),
+        ({"containerizers": ("mesos",), "flags": {"systemd_enable_support": "false"}}, Severity.OK),
     ],
 )
-def test_apache_mesos_needs_cgroup_v1(agent: dict[str, Any], severity: CheckSeverity) -> None:
+def test_apache_mesos_needs_cgroup_v1(agent: dict[str, Any], severity: Severity) -> None:
     mesos = cluster().mesos
     its = cluster(distribution="preinstalled", mesos=replace(mesos, agent=replace(mesos.agent, **agent)))
     everyone = {host.name: GOOD for host in HOSTS}
@@ -584,6 +582,6 @@ def test_apache_mesos_needs_cgroup_v1(agent: dict[str, Any], severity: CheckSeve
 def test_a_host_that_cannot_enforce_mem_is_named() -> None:
     enforcing = cluster(tasks=TaskLimits(enforce_mem=True))
     (result,) = look("a1", enforcing, memory_cgroup=False)["cgroups"]
-    assert result.severity is CheckSeverity.WARNING
+    assert result.severity is Severity.WARNING
     assert "`tasks.enforce_mem` has no effect on this host" in result.message
-    assert look("a1", enforcing)["cgroups"][0].severity is CheckSeverity.OK
+    assert look("a1", enforcing)["cgroups"][0].severity is Severity.OK

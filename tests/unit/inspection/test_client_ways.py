@@ -74,5 +74,5 @@ def test_status_has_every_finding_with_its_code_and_that_of_an_earlier_release()
 def test_a_program_on_port_53_is_refused_only_if_it_has_the_resolvers_address(address, is_refused):
     facts = network.read(printed("name_server", f'{address}:53 users:(("dnsmasq",pid=7,fd=4))'))
     refusals = service.refusals(CLUSTER, CLUSTER.hosts[0], replace(assumed("debian"), network=facts))
-    conflicts = [refusal.what for refusal in refusals if refusal.id == "port-foreign"]
+    conflicts = [refusal.text for refusal in refusals if refusal.id == "port-foreign"]
     assert ["dnsmasq (process 7)" in what for what in conflicts] == ([True] if is_refused else [])

@@ -12,10 +12,11 @@ from cryptography.x509.oid import NameOID
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection.check import CheckResult, CheckSeverity
+from mesosctl.inspection.check import CheckResult
 from mesosctl.inspection.doctor import diagnose, effects
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
+from mesosctl.problems import Severity
 from mesosctl.report import HostFailure
 from mesosctl.tasks.mesos import master
 from mesosctl.tasks.mesos.agent import AgentState
@@ -59,7 +60,7 @@ def test_lost_data_explain_why_zookeeper_does_not_run():
 
 def test_unreachable_hosts_come_first_and_explain_the_lost_quorum():
     down = [HostStatus(host=name, failure=HostFailure(cause="timeout", message="")) for name in NAMES[:2]]
-    error = {"check": "ssh", "severity": CheckSeverity.ERROR, "message": "timeout"}
+    error = {"check": "ssh", "severity": Severity.ERROR, "message": "timeout"}
     findings = [CheckResult(host=name, **error) for name in NAMES[:2]]
     assert causes(*down, host("z3", ""), findings=findings) == [("ssh", ("z1", "z2"))]
 
@@ -146,7 +147,7 @@ def test_an_unregistered_agent_is_not_blamed_on_the_masters():
 
 
 def test_a_taken_port_explains_the_service():
-    taken = CheckResult(host="z1", check="ports", severity=CheckSeverity.ERROR, message="2181 is in use")
+    taken = CheckResult(host="z1", check="ports", severity=Severity.ERROR, message="2181 is in use")
     problems = (HostFailure(cause="keeps-ending", message="BindException: Address already in use"),)
     assert causes(host("z1", "", problems=problems), findings=[taken]) == [("ports", ("z1",))]
 

@@ -12,7 +12,8 @@ from mesosctl.inventory.load import Loaded, load_inventory, read, read_bytes
 from mesosctl.model import Cluster, Role
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.settings.problem import InvalidInventory, Problem, Severity
+from mesosctl.problems import Severity
+from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.references import masks
 from tests.calls import calls
 
@@ -325,7 +326,7 @@ def test_the_error_carries_everything(tmp_path: Path) -> None:
 
 def test_long_lines_are_cut_around_the_caret() -> None:
     source = "x" * 300 + "!" + "y" * 300
-    problem = Problem(
+    problem = InventoryProblem(
         severity=Severity.ERROR, file=Path("f"), line=1, column=301, message="m", source=source, caret=300
     )
     shown, pointer = str(problem).splitlines()[1:3]

@@ -23,10 +23,10 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.runner import perform
+from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
 from mesosctl.tasks import safety_checks
-from mesosctl.tasks.refusal import Refusal
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.cli.test_dry_run import commands
 from tests.unit.fake_hosts import FakeHosts
@@ -47,7 +47,7 @@ OPERATIONS = [
     *("keys push", "keys rotate", "keys revoke -y", "drain a1 -y", "undrain a1", "rollback -y"),
     *("upgrade --finalize -y", "reset --yes-really demo", "patch -y", "reboot -y"),
 ]
-DANGER = Refusal(id="danger", where="m1", what="data would be lost", fix="do not")
+DANGER = Problem(id="danger", hosts=("m1",), text="data would be lost", fix="do not")
 
 
 @pytest.fixture

@@ -19,7 +19,7 @@ from mesosctl.ansible import agent_logins as ansible_logins
 from mesosctl.clients import endpoints
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, LoginFacts, MesosFacts
-from mesosctl.inspection.check import CheckSeverity, security
+from mesosctl.inspection.check import security
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.spec import HARDENING
@@ -29,6 +29,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import METRICS
 from mesosctl.operations import agent_logins, secure
 from mesosctl.operations.backup.vault_import import merged
+from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls
 from mesosctl.runtime.authorization import OBJECTS
@@ -90,7 +91,7 @@ def accepts(cluster: Cluster, principal: str, password: str) -> bool:
 
 def warnings(cluster: Cluster, check: str, facts: dict[str, Facts] | None = None) -> list[str]:
     results = [each for each in security.findings(cluster, facts or {}) if each.check == check]
-    return [f"{each.message}; {each.fix}" for each in results if each.severity is CheckSeverity.WARNING]
+    return [f"{each.message}; {each.fix}" for each in results if each.severity is Severity.WARNING]
 
 
 def test_an_agent_only_host_has_no_secret_but_its_own(declare):

@@ -1,0 +1,47 @@
+"""The record for something that is wrong with a cluster, or would be after an operation."""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY
+from enum import StrEnum
+
+from mesosctl.frozen import frozen
+from mesosctl.text import SHOWN, host_list
+
+
+class Severity(StrEnum):
+    OK = "ok"
+    """Only in the results of `check`, which also says what it found in order."""
+    WARNING = "warning"
+    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
+    ERROR = "error"
+    """The cluster does not work, or would lose something."""
+
+
+@frozen()
+class Problem:
+    """What is wrong, where, and what to do about it.
+
+    Code decides by `id`, `hosts`, `apps` and `severity`. The texts are for people, and nothing reads them back.
+    """
+
+    id: str
+    hosts: tuple[str, ...]
+    """The names of all hosts concerned. Empty if the problem is one of the whole cluster."""
+    text: str
+    fix: str = ""
+    """The way out that loses nothing. It names a command wherever there is one."""
+    _: KW_ONLY
+    apps: tuple[str, ...] = ()
+    """The ids of the apps, pods and jobs that the text is about."""
+    severity: Severity = Severity.ERROR
+    may_be_accepted: bool = False
+    """Whether `--accept` lets an operation continue despite the problem."""
+
+    @property
+    def where(self) -> str:
+        """The hosts for a message. A long list is abbreviated."""
+        return ", ".join(self.hosts) if len(self.hosts) <= SHOWN else host_list(self.hosts, 60)
+
+    def __str__(self) -> str:
+        return f"{self.where}: {self.text}" if self.hosts else self.text
