@@ -1,16 +1,29 @@
-# The two commands of the README. Each makes the virtual environment and installs what it needs; both run as root.
+# The two commands of the README. Each makes the virtual environment and installs what it needs.
+# Where local hosts cannot be made, they install no system package, do what is possible, and say what they left out.
 VENV := .venv
 BIN := $(VENV)/bin
 LAB := demo
 # The distribution's Python, if it will do: hosts run that one, and it is a quarter faster than a plain build from source.
 PYTHON ?= $(shell /usr/bin/python3 -c 'import ensurepip, tomllib' 2>/dev/null && echo /usr/bin/python3 || echo python3)
 PYTEST := $(BIN)/pytest --durations=15
+HOSTS_NEED := $(shell sh tests/why-no-hosts.sh)
+REPORTS := $(VENV)/reports
+# With COMPLETE=1, as in CI, a skipped test is a failure.
+LEFT_OUT := $(BIN)/python -m tests.left_out $(if $(COMPLETE),--complete)
 FOR_HOSTS := chromium vagrant prometheus prometheus-alertmanager
 # With it, every pytest worker would compile the tests again, and every command of an earlier release its modules.
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo demo-down unit test test-hosts test-slow compiled system fuzz lint lint-types lint-roles bench bench-runtime chaos clean
 
+ifneq ($(HOSTS_NEED),)
+demo: $(VENV)/.dev
+	@echo "This machine cannot make hosts: they need $(HOSTS_NEED)."
+	@$(BIN)/python -m tests.demo_without_hosts up build/$(LAB)
+
+demo-down: $(VENV)/.dev
+	@$(BIN)/python -m tests.demo_without_hosts down build/$(LAB)
+else
 # The hosts are new and on this machine, so nobody has to compare their keys.
 demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind a proxy, with the guide's nginx app
 	$(BIN)/python -m tests.demo up $(LAB)
@@ -26,24 +39,27 @@ demo: system $(VENV)/.dev  ## The README's inventory on five local hosts behind 
 
 demo-down: $(VENV)/.dev
 	$(BIN)/python -m tests.demo down $(LAB)
+endif
 
 # Sets of strings have the same order in every run, and so have the simulations. `make fuzz` tries other orders.
 unit: $(VENV)/.dev  ## What needs neither root nor hosts
-	PYTHONHASHSEED=0 $(PYTEST) -n auto --exitfirst -m 'not slow' tests/unit
+	PYTHONHASHSEED=0 $(PYTEST) -n auto --exitfirst -m 'not slow' --junitxml $(REPORTS)/unit.xml tests/unit
 
 # These tests mostly wait for other programs, so there are more workers than cores.
-test: system lint compiled unit  ## Lint, types, unit tests, the runtime on loopback, and the README's cluster
-	$(PYTEST) -n 4 -m 'not hosts and not slow' --ignore tests/unit
+test: $(if $(HOSTS_NEED),,system) lint compiled unit  ## Lint, types, unit tests, the runtime on loopback, and the README's cluster
+	$(PYTEST) -n 4 -m 'not hosts and not slow' --junitxml $(REPORTS)/loopback.xml --ignore tests/unit tests
+	@$(LEFT_OUT) $(REPORTS)/unit.xml $(REPORTS)/loopback.xml
 
 # Chromium drops its requests whenever a network interface appears, so the pages are tested after the labs.
 test-hosts: system compiled  ## What can lose data or quorum, on real hosts; the RHEL stand-in, Vagrant, Ansible, the pages
 	sh tests/install-system-packages.sh $(FOR_HOSTS)
-	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --ignore tests/unit
-	$(PYTEST) -n 3 -m 'browser and not slow' tests/integration
+	$(PYTEST) -n 2 -m 'hosts and not slow and not browser' --junitxml $(REPORTS)/hosts.xml --ignore tests/unit tests
+	$(PYTEST) -n 3 -m 'browser and not slow' --junitxml $(REPORTS)/browser.xml tests/integration
+	@$(LEFT_OUT) $(REPORTS)/hosts.xml $(REPORTS)/browser.xml
 
 test-slow: system compiled  ## Everything else; PART=feature, PART=matrix or a subject of tests/slow_parts.py for some of it
 	sh tests/install-system-packages.sh $(FOR_HOSTS) createrepo-c dnf docker-registry golang-go musl-tools rpm user-mode-linux
-	$(PYTEST) -n 2 -m $(or $(PART),slow)
+	$(PYTEST) -n 2 -m $(or $(PART),slow) tests
 
 # Programs that tests start as another user cannot write bytecode, so each of them would compile its modules.
 compiled: $(VENV)/.ready

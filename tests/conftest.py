@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind, Lab, Release
-from tests import bystanders, slow_parts
+from tests import bystanders, needs, slow_parts
 
 try:
     import hypothesis
@@ -20,7 +20,7 @@ try:
     from hypothesis.internal.conjecture import providers
     from hypothesis.internal.constants_ast import Constants
 
-    from tests.scheduling import SHARED, Groups, assign_tier, group_of, turn
+    from tests.scheduling import SHARED, Groups, assign_tier, group_of, module_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
@@ -41,6 +41,8 @@ LabFactory = Callable[[str, int, ImageKind], Lab]
 def pytest_configure(config: pytest.Config) -> None:
     for mark in slow_parts.MARKS:
         config.addinivalue_line("markers", f"{mark}: a part of `make test-slow`")
+    if config.args_source is pytest.Config.ArgsSource.TESTPATHS and not config.option.markexpr:
+        config.option.markexpr = "not slow"  # a bare `pytest` is `make unit`, without the long simulations
     _stop_ignoring_signals()
 
 
@@ -66,6 +68,10 @@ def pytest_collection_finish() -> None:
     """The collected tests and their modules live to the end, so the garbage collector need not look at them again."""
     gc.collect()
     gc.freeze()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    needs.require(*needs.of_module(module_of(item.nodeid)))
 
 
 @pytest.hookimpl(trylast=True)
@@ -102,6 +108,7 @@ def _bystanders_are_untouched(request: pytest.FixtureRequest) -> Iterator[None]:
 @contextmanager
 def temporary_lab(name: str, hosts: int, kind: ImageKind, release: Release = Release.BOOKWORM) -> Iterator[Lab]:
     """A lab with bystanders that goes away when the block ends. A small machine cannot carry all labs at once."""
+    needs.require(needs.HOSTS)
     full_name = f"t{os.getpid()}-{name}"
     try:
         made = lab.up(full_name, hosts, kind, release=release)

@@ -56,6 +56,7 @@ MATRICES = {
         "cluster/test_other_hosts",
     ),
     "versions": ("integration/test_floors", "integration/test_zookeeper_lines", "versions/*"),
+    "apache": ("integration/test_native_driver",),
     "kernels": ("machines/*",),
     "tooling": ("bench/*", "integration/test_lab"),
     "simulations": ("unit/*",),

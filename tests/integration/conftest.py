@@ -9,6 +9,7 @@ import pytest
 from playwright.sync_api import Page
 
 from mesosctl import dev
+from tests import needs
 from tests.integration.browser import WAIT_MS, chromium
 from tests.integration.docker_engine import engine
 from tests.integration.fake_master import FakeMaster
@@ -37,6 +38,7 @@ def zookeeper(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ZooKeeper]:
 @pytest.fixture(scope="module")
 def docker_engine(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """A Docker engine answers at the usual socket."""
+    needs.require(needs.HOSTS, "docker")
     with engine(tmp_path_factory.mktemp("docker")):
         yield
 

@@ -17,9 +17,9 @@ from tests.integration.zookeeper import ZooKeeper
 
 PYTHON = os.environ.get("MESOS_DRIVER_PYTHON", "")
 
-pytestmark = pytest.mark.skipif(
-    not PYTHON, reason="needs Apache Mesos' driver: MESOS_DRIVER_PYTHON names a Python that can import mesos.scheduler"
-)
+NO_DRIVER = "needs Apache Mesos' driver: MESOS_DRIVER_PYTHON names a Python that can import mesos.scheduler"
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(not PYTHON, reason=NO_DRIVER)]
 
 
 def on_libmesos() -> list[str]:

@@ -13,6 +13,7 @@ from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import class_path
+from tests import needs
 from tests.ports import free_port
 
 _CLASSES = "/usr/share/java/zookeeper.jar:/usr/share/java/zookeeper-jute.jar:/usr/share/java/*"
@@ -26,6 +27,7 @@ class ZooKeeper:
     """A standalone server; its data are in `folder` and survive `kill`."""
 
     def __init__(self, folder: Path) -> None:
+        needs.require("java", "/usr/share/java/zookeeper.jar")
         self._folder = folder
         self._process: subprocess.Popen[bytes] | None = None
         self.port = free_port()

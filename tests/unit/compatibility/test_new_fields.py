@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pytest
-
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import casualties
 from mesosctl.operations.upgrade.steps import FEATURES
@@ -24,6 +22,5 @@ def test_every_new_field_has_a_user_here() -> None:
     assert new == USERS.keys(), "add a new field to mesosctl/operations/upgrade/new_fields.py, and to USERS"
 
 
-@pytest.mark.parametrize("field", USERS)
-def test_a_rollback_names_who_uses_a_new_field(field: str) -> None:
-    assert casualties(USERS[field], lacks=FEATURES, keeps_names=True)
+def test_a_rollback_names_who_uses_a_new_field() -> None:
+    assert [field for field, user in USERS.items() if not casualties(user, lacks=FEATURES, keeps_names=True)] == []
