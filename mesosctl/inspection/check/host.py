@@ -11,6 +11,7 @@ from mesosctl.inspection.check import CheckResult, HostView
 from mesosctl.model import Role, SelinuxMode
 from mesosctl.tasks import components, java, tools
 from mesosctl.tasks.docker import engine as docker
+from mesosctl.tasks.docker import registries
 from mesosctl.tasks.docker import repository as docker_repository
 from mesosctl.tasks.mesos import clusterd, interpreter
 from mesosctl.tasks.mesos.python import advice, python_of, runs_bundled
@@ -134,6 +135,13 @@ def _docker(view: HostView) -> CheckResult:
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
     engine, managed = view.facts.docker_engine, docker_repository.source(view.cluster, view.facts) != "none"
+    if untrusted := registries.untrusted_for_tokens(view.cluster, engine):
+        return view.warning(
+            "docker",
+            f"Docker {engine.version} ignores docker.authorities when it asks for a token, so pulls from "
+            f"{', '.join(untrusted)} may fail with an unknown authority; Harbor and GitLab use tokens",
+            "update Docker to 29.5 or later; or add the authority to proxy.ca, which the whole host trusts",
+        )
     known = view.facts.docker or (engine.description if engine.path else "")
     if installed := docker.found_engine(view.cluster, view.facts) or known:
         starts = managed and engine.path and not engine.running

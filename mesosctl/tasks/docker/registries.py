@@ -13,6 +13,7 @@ import json
 import re
 import shlex
 from collections.abc import Iterator, Sequence
+from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
@@ -27,6 +28,7 @@ from mesosctl.tasks.docker.repository import source
 from mesosctl.templates.filters import sh
 
 SETTING = "registry-mirrors"
+HUB = "docker.io"
 AUTHORITY = "/etc/docker/certs.d/{}/mesosctl.crt"
 """Docker reads every `.crt` in a registry's folder at each pull, so the operator's own `ca.crt` stays."""
 
@@ -43,8 +45,24 @@ def authorities(cluster: Cluster, facts: Facts) -> list[Resource]:
 @once_per_cluster
 def _certificates(cluster: Cluster) -> dict[str, str]:
     """By path. The operator's file may also hold a private key, which must not reach the hosts."""
+    pems = {registry: formats.authorities(text) for registry, text in cluster.docker.authorities.items()}
+    # With containerd's image store, the default since Docker 29, a mirror is verified with Docker Hub's authorities.
+    for_hub = (HUB, *(urlsplit(mirror).netloc for mirror in cluster.docker.mirrors))
+    if trusted := dict.fromkeys(pems[registry] for registry in for_hub if registry in pems):
+        pems[HUB] = "".join(trusted)
+    return {AUTHORITY.format(registry): pem for registry, pem in pems.items()}
+
+
+def untrusted_for_tokens(cluster: Cluster, engine: DockerFacts) -> list[str]:
+    """The registries whose authority this engine ignores when it asks them for a token.
+
+    Docker 29.0 to 29.4 send that request with the system's trust store alone, which has `proxy.ca`.
+    """
+    if not re.match(r"29\.[0-4]\.", engine.version):
+        return []
+    in_system = "".join(cluster.proxy.authorities)
     files = cluster.docker.authorities
-    return {AUTHORITY.format(registry): formats.authorities(text) for registry, text in files.items()}
+    return [registry for registry, text in files.items() if formats.authorities(text) not in in_system]
 
 
 def mirrors(cluster: Cluster, facts: Facts) -> list[Resource]:
