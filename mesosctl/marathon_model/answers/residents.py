@@ -48,6 +48,10 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     ready: bool = False
     """Whether it runs, and passes its health checks if it has any."""
     has_health_checks: bool = False
+    awaits_first_start: bool = False
+    """Whether it has switched to a copy on which no process has started. Once it is stopped, it can return."""
+    launch_error: str = ""
+    """Why the last attempt at that first start failed."""
     held_for: str = ""
     """Why it is held stopped; "" if it is not."""
     site: VolumeSite | None = None

@@ -5,11 +5,12 @@ from __future__ import annotations
 import msgspec
 import pytest
 
+from mesosctl.marathon_model.answers.release import release_failure
 from mesosctl.marathon_model.answers.residents import MoveStage, Resident
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.marathon.core.structs import Condition, Hold, Instance
 from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from tests.unit.marathon.test_marathon_residency import Site, database, deployed, running, volume_of
 from tests.unit.marathon_api import Api, api_test
 
@@ -165,6 +166,52 @@ def test_a_move_keeps_the_original_until_the_copy_is_healthy() -> None:
     site.marathon.residents.finish(only(site))
     settle(site)
     assert hosts_with_volumes(site) == ["a2"]
+
+
+def end_launch_on_copy(site: Site, state: TaskState, reason: TaskStatus.Reason | None) -> None:
+    site.clock.advance(30)
+    site.offer("a2")
+    assert only(site).task
+    site.status(only(site).task_id, state, reason=reason, message="Failed to pull image")
+
+
+def test_an_instance_returns_to_its_original_after_launches_that_started_no_process() -> None:
+    site = ready_to_switch()
+    original = only(site).reservation
+    switch(site, view(site))
+    for _ in range(2):
+        end_launch_on_copy(site, TaskState.TASK_FAILED, TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED)
+    site = next_leader(site)
+    assert (view(site).awaits_first_start, view(site).launch_error) == (True, "Failed to pull image")
+    site.marathon.residents.cancel(only(site))
+    site.clock.advance(30)
+    settle(site)
+    assert (running(site).reservation, hosts_with_volumes(site)) == (original, ["a1"])
+
+
+@pytest.mark.parametrize("state", [TaskState.TASK_FAILED, TaskState.TASK_GONE, TaskState.TASK_KILLED])
+def test_a_task_that_may_have_written_to_the_copy_rules_out_a_return(state: TaskState) -> None:
+    site = ready_to_switch()
+    switch(site, view(site))
+    end_launch_on_copy(site, state, None)
+    end_launch_on_copy(site, TaskState.TASK_FAILED, TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED)
+    with pytest.raises(ResidentConflict, match="has run on the copy"):
+        site.marathon.residents.cancel(only(site))
+
+
+def test_a_release_waits_for_a_copy_however_long_that_takes() -> None:
+    site = deployed()
+    site.marathon.residents.hold(only(site), Hold("move", 600))
+    settle(site)
+    site.put({"id": "/db", "cmd": "run better"})
+    site.clock.advance(500)
+    app = site.marathon.apps["/db"]
+    assert release_failure(site.marathon.diagnosis(app).symptoms) is None
+    site.marathon.residents.release(only(site))
+    site.clock.advance(6)
+    assert release_failure(site.marathon.diagnosis(app).symptoms) is None
+    settle(site)
+    assert running(site).app.cmd == "run better"
 
 
 def test_a_copy_is_refused_once_a_task_has_used_the_original_again() -> None:

@@ -26,6 +26,7 @@ from mesosctl.runtime.marathon.core.structs import (
     Goal,
     Instance,
     InstanceTask,
+    Relocation,
     origin,
 )
 from mesosctl.runtime.marathon.core.task_info import kill_policy
@@ -69,6 +70,10 @@ _BY_IMPORTANCE = (
 _UNREACHABLE = (Condition.UNREACHABLE, Condition.UNREACHABLE_INACTIVE)
 _LOST = (Condition.DROPPED, Condition.GONE, Condition.UNKNOWN)
 _NOT_RUNNING_YET = (Condition.STAGING, Condition.STARTING)
+_ENDED_IN_LAUNCH = (
+    TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED,
+    TaskStatus.Reason.REASON_TASK_KILLED_DURING_LAUNCH,
+)
 
 
 class InstanceLifecycle:
@@ -271,6 +276,7 @@ class InstanceLifecycle:
             others=(),
             reservation=kept,
             crashes=self._crashes.of(instance),
+            move=_move_after_task(instance),
         )
         self._instances.put(waiting, then)
         if waiting.needs_site:
@@ -541,6 +547,21 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
                 task = _replace(task, started_at=status.timestamp or now)
         tasks.append(task)
     return _replace(instance, task=tasks[0], others=tuple(tasks[1:]))
+
+
+def _move_after_task(instance: Instance) -> Relocation | None:
+    """The instance's move once its tasks have ended. If they never started, it can still return to its original."""
+    move = instance.move
+    if move and move.switched_at == instance.incarnation and all(map(_never_started, instance.tasks)):
+        return _replace(move, switched_at=instance.incarnation + 1)
+    return move
+
+
+def _never_started(task: InstanceTask) -> bool:
+    """Whether Mesos has said so. A task that is merely lost may have run without Marathon hearing of it."""
+    if task.status is None or task.started_at is not None:
+        return False
+    return task.status.state is TaskState.TASK_ERROR or task.status.reason in _ENDED_IN_LAUNCH
 
 
 def _is_same(last: TaskStatus, status: TaskStatus) -> bool:

@@ -6,6 +6,7 @@ Marathon never sees the data. A client copies them, and each of its steps change
     hold      the task is killed, and no other starts
     switch    site and spare change places, unless a task has run since the copy began; the hold ends
     finish    the old site is released, once the instance is healthy or suspended
+    cancel    the instance stays on the old site, or returns to it unless a process may have started on the copy
 
 An instance has one site and at most one task, so two copies never run together, whichever Marathon leads. A step that
 is repeated changes nothing.
@@ -81,6 +82,8 @@ class ResidentInstances:
             suspended=instance.goal is Goal.STOPPED,
             ready=self._is_ready(instance),
             has_health_checks=instance.app.checked,
+            awaits_first_start=_awaits_first_start(instance),
+            launch_error=_launch_error(instance),
             held_for=instance.hold.reason if instance.hold else "",
             site=_site_view(instance.site),
             move=_stage(instance),
@@ -241,10 +244,22 @@ def _require_unused_since(instance: Instance, incarnation: int) -> None:
         raise ResidentConflict(instance, "has been started again, so its data may have changed")
 
 
+def _awaits_first_start(instance: Instance) -> bool:
+    """Whether it has switched to a copy on which no process is known to have started."""
+    if instance.move is None or instance.move.switched_at != instance.incarnation:
+        return False
+    return all(task.started_at is None for task in instance.tasks)
+
+
+def _launch_error(instance: Instance) -> str:
+    """Why its first start on the copy has failed. Its last crash may also be from before the move."""
+    last, agent = instance.crashes, instance.agent
+    return last.message if _awaits_first_start(instance) and last and agent and last.task.agent_id == agent.id else ""
+
+
 def _can_return(instance: Instance) -> bool:
-    """Whether it has switched to a copy that no task has been launched on."""
-    switched_at = instance.move.switched_at if instance.move else None
-    return switched_at is not None and _is_unused_since(instance, switched_at)
+    """Whether its original is certainly up to date. A task that is being launched may start at any moment."""
+    return _awaits_first_start(instance) and instance.task is None
 
 
 def _swapped(instance: Instance) -> Instance:

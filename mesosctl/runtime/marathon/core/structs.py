@@ -160,7 +160,7 @@ class Relocation(msgspec.Struct, frozen=True):
     host: str = ""
     """The only agent that it may go to; "" for any."""
     switched_at: int | None = None
-    """The instance's first incarnation on the copy; None while it uses the original."""
+    """The instance's first incarnation that may have written to the copy; None while it uses the original."""
 
 
 class TaskPlace(msgspec.Struct, frozen=True, gc=False):

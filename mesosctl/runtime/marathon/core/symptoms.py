@@ -131,6 +131,8 @@ class Symptoms:
         return self._instances.seconds_unchanged(app_id)
 
     def _is_moving(self, instance: Instance) -> bool:
+        if instance.hold and instance.hold.seconds is not None:
+            return True  # a client is copying its volumes, and the hold ends with that client
         if instance.condition is not Condition.RUNNING:
             return instance.condition in _CHANGING
         if instance.goal is not Goal.RUNNING:
