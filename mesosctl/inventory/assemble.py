@@ -6,7 +6,6 @@ from collections.abc import Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import editions, host_settings, spec_lists
@@ -127,14 +126,13 @@ def _secured(cluster: Cluster, reader: SettingsReader) -> Cluster:
         cluster = replace(cluster, mesos=_with_operators(cluster.mesos, "all"))
     if not cluster.hosts or any(host.roles == frozenset() for host in cluster.hosts):
         return cluster
-    more = tuple(urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts)
     try:
         stored = vault.read(ClusterState(cluster.state_dir))
         cluster = replace(cluster, users=users.read(ClusterState(cluster.state_dir)))
     except MesosctlError as error:
         reader.complain(("secure",), error.what, expected=error.fix or "")
         return cluster
-    return secured(cluster, vault.completed(stored, cluster, more, cluster.settings(Ingress).domains))
+    return secured(cluster, vault.completed(stored, cluster, cluster.settings(Ingress).domains))
 
 
 def _with_operators(mesos: Mesos, who: str) -> Mesos:

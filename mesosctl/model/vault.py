@@ -6,7 +6,7 @@ import base64
 import binascii
 import functools
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from dataclasses import field
 from typing import NamedTuple
 
@@ -26,6 +26,12 @@ OBTAIN = (
     "If no machine or backup has them: mesosctl recover secrets"
 )
 """How a control machine gets the secrets of a cluster."""
+
+OBTAIN_KEY = (
+    "run `mesosctl state export FILE` on a machine that has the key, and `mesosctl state import FILE` here; once is "
+    "enough until the next rotation. If no machine or backup has it: mesosctl recover secrets"
+)
+"""How a control machine gets the key of the certificate authority."""
 
 _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END")
 _MADE = re.compile(rb" (\d{4}-\d\d-\d\d \d\d:\d\d) [0-9a-f]{8}")
@@ -93,7 +99,7 @@ class Generation:
     made: float
     """In seconds since the epoch."""
     authority: Identity = field(repr=False)
-    """Its key is "" if the generation was recovered from the hosts, which never have it."""
+    """Its key is "" if the generation was read from the hosts, which never have it."""
     passwords: Mapping[str, str] = field(repr=False, hash=False)
     """By principal."""
     zookeeper: str = field(repr=False)
@@ -119,6 +125,49 @@ class Revocation(NamedTuple):
     """`Generation.made` of the newest generation if the host had the secrets of servers, otherwise 0."""
 
 
+def merge_revocations(*copies: Iterable[Revocation]) -> tuple[Revocation, ...]:
+    """All revocations, in their order. Their number decides a host's passwords, so a departure that two machines have
+    noted counts once."""
+    merged: list[Revocation] = []
+    places: dict[tuple[str, str], int] = {}
+    for gone in (gone for copy in copies for gone in copy):
+        keys = [(gone.host, certificate) for certificate in gone.certificates or ("",)]
+        place = next((places[key] for key in keys if key in places), len(merged))
+        if place == len(merged):
+            merged.append(gone)
+        known = merged[place]
+        certificates = tuple(dict.fromkeys((*known.certificates, *gone.certificates)))
+        merged[place] = Revocation(gone.host, certificates, max(known.exposed, gone.exposed))
+        places |= dict.fromkeys(keys, place)
+    return tuple(merged)
+
+
+class Issued(NamedTuple):
+    """A certificate that a host may have. It is revoked when the host leaves, even if nobody can ask the host."""
+
+    holder: str
+    """Its key in `Vault.hosts`."""
+    fingerprint: str
+    authority: str
+    """The fingerprint of the authority that was in use."""
+
+
+def unrevoked(issued: Iterable[Issued], revoked: Iterable[Revocation]) -> tuple[Issued, ...]:
+    ended = {certificate for gone in revoked for certificate in gone.certificates}
+    return tuple(sorted(entry for entry in issued if entry.fingerprint not in ended))
+
+
+@frozen(kw_only=True)
+class Held:
+    """The certificates and keys that are installed on a host, as PEM. Nothing about them has been verified."""
+
+    own: tuple[str, ...] = field(default=(), repr=False)
+    """Those of Mesos, ZooKeeper and the node exporter, which are the same unless a run was interrupted."""
+    ingress: str = field(default="", repr=False)
+    keystore: str = field(default="", repr=False)
+    """Marathon's, in base64."""
+
+
 @frozen()
 class Vault:
     """All secrets of a secured cluster.
@@ -138,6 +187,13 @@ class Vault:
     retired: tuple[str, ...] = ()
     """The fingerprints of the authorities that rotations have replaced."""
     revoked: tuple[Revocation, ...] = ()
+    issued: tuple[Issued, ...] = ()
+    """From the cluster's record. `hosts` lacks those of hosts that this machine has not asked yet."""
+
+    @property
+    def holders(self) -> dict[str, None]:
+        """Everyone who has a certificate, as an ordered set."""
+        return dict.fromkeys((*self.hosts, *(entry.holder for entry in self.issued)))
 
     def certified(self, host: str) -> Certified | None:
         """The certificate that a host uses."""
@@ -145,7 +201,8 @@ class Vault:
 
     def is_confined(self, host: str) -> bool:
         """Whether a host has only ever had the secrets of its own agent."""
-        return agent_principal(host) in self.hosts and host not in self.hosts
+        holders = self.holders
+        return agent_principal(host) in holders and host not in holders
 
     def derived_passwords(self, principal: str) -> tuple[str, ...]:
         """Those of `METRICS`, `NAMES`, an `agent_principal` or an `ingress_principal` in all generations, the one in
@@ -157,7 +214,8 @@ class Vault:
     def exposed_to(self) -> tuple[str, ...]:
         """The agent-only hosts and the removed hosts that once had secrets of servers which are still valid."""
         oldest = min(generation.made for generation in self.generations)
-        agents = (name for name in self.hosts if agent_principal(name) in self.hosts)
+        holders = self.holders
+        agents = (name for name in holders if agent_principal(name) in holders)
         return tuple(dict.fromkeys((*agents, *(gone.host for gone in self.revoked if gone.exposed >= oldest))))
 
     @property
@@ -166,8 +224,14 @@ class Vault:
 
     @property
     def is_recovering(self) -> bool:
-        """Whether the generation in use was read from the hosts."""
-        return not self.generations[0].authority.key
+        """Whether a rotation is replacing an authority whose key is lost."""
+        return not self.generations[0].authority.key and bool(self.newest.authority.key)
+
+    @property
+    def signer(self) -> Identity | None:
+        """The authority that issues certificates; None if this machine lacks its key."""
+        candidates = (self.generations[0].authority, self.newest.authority)
+        return next((authority for authority in candidates if authority.key), None)
 
     @property
     def authorities(self) -> tuple[Authority, ...]:
@@ -189,6 +253,7 @@ class Vault:
         return "".join(generation.authority.certificate for generation in self.generations)
 
 
+@functools.lru_cache(maxsize=8192)
 def fingerprint(certificate: str) -> str:
     """The SHA-256 of a certificate that is given as PEM."""
     import hashlib

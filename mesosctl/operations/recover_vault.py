@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import base64
 import json
-import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -26,7 +25,7 @@ from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.private_files import keep_copy, state_folder
 from mesosctl.resources.program import PLAN
-from mesosctl.security import certificates, vault
+from mesosctl.security import certificates, held, vault
 from mesosctl.tasks.common import has_made_login
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.security import SEEDS
@@ -147,7 +146,7 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
     logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
     zookeeper = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)] or [vault.password()]
     generations = []
-    for index, certificate in enumerate(_blocks(master["ca.pem"], "CERTIFICATE")):
+    for index, certificate in enumerate(held.blocks(master["ca.pem"], "CERTIFICATE")):
         [made] = (entry.made for entry in authorities(certificate))
         passwords = {
             principal: _nth([entry["secret"] for entry in credentials if entry["principal"] == principal], index)
@@ -162,9 +161,7 @@ def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[st
 
 def _certified(files: HostFiles, recovered: Vault) -> Certified | None:
     pem = files["certificate.pem"] + files["key.pem"] or files[KEYSTORE]
-    for certificate, key in zip(_blocks(pem, "CERTIFICATE"), _blocks(pem, "PRIVATE KEY"), strict=False):
-        return certificates.adopted(Identity(certificate, key), recovered.trusted)
-    return None
+    return certificates.adopted(held.identity_in(pem), recovered.trusted)
 
 
 def _read_hosts(context: Context) -> dict[str, HostFiles]:
@@ -189,10 +186,6 @@ def _no_master(context: Context) -> MesosctlError:
         f"no master has intact certificates and passwords in {configuration_directory(context.cluster)}",
         fix="check mesos.prefix in the inventory, or import a backup: mesosctl state import FILE",
     )
-
-
-def _blocks(pem: str, kind: str) -> list[str]:
-    return re.findall(rf"-----BEGIN {kind}-----\n[^-]*-----END {kind}-----\n", pem)
 
 
 def _nth(values: Sequence[str], index: int) -> str:

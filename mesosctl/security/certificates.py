@@ -72,18 +72,25 @@ def certified(by: Identity, names: tuple[str, ...], now: datetime, *, as_client:
 def adopted(identity: Identity, authorities: str) -> Certified | None:
     """A certificate that a host already has; None unless it fits its key and one of these authorities issued it."""
     from cryptography import x509
+    from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
 
     try:
         certificate = x509.load_pem_x509_certificate(identity.certificate.encode())
-        issuers = [issuer.subject for issuer in x509.load_pem_x509_certificates(authorities.encode())]
+        issuers = {issuer.subject: issuer for issuer in x509.load_pem_x509_certificates(authorities.encode())}
         if certificate.issuer not in issuers or certificate.public_key() != _key(identity).public_key():
             return None
+        certificate.verify_directly_issued_by(issuers[certificate.issuer])
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    except (ValueError, x509.ExtensionNotFound):
+    except (ValueError, TypeError, InvalidSignature, UnsupportedAlgorithm, x509.ExtensionNotFound):
         return None
     return Certified(
         identity, "", tuple(str(name.value) for name in names), certificate.not_valid_after_utc.timestamp()
     )
+
+
+def same_names(one: tuple[str, ...], other: tuple[str, ...]) -> bool:
+    """Whether certificates for these names are alike. An IPv6 address has several spellings."""
+    return one == other or list(map(_general, one)) == list(map(_general, other))
 
 
 def identifies_clients(certificate: str) -> bool:
@@ -109,6 +116,19 @@ def keystore(identity: Identity, authorities: str, password: str) -> str:
         serialization.BestAvailableEncryption(password.encode()),
     )
     return base64.b64encode(data).decode()
+
+
+def is_keystore_of(present: str, identity: Identity, authorities: str, password: str) -> bool:
+    """Whether a keystore has the content that `keystore` would give it."""
+    from cryptography import x509
+    from cryptography.hazmat.primitives.serialization import pkcs12
+
+    try:
+        key, certificate, trusted = pkcs12.load_key_and_certificates(base64.b64decode(present), password.encode())
+    except ValueError:
+        return False
+    expected = x509.load_pem_x509_certificates((identity.certificate + authorities).encode())
+    return key is not None and certificate == expected[0] and set(trusted) == set(expected[1:])
 
 
 def _new_key() -> EllipticCurvePrivateKey:

@@ -18,8 +18,9 @@ MESOS_ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 
 
 def secured(cluster: Cluster, vault: Vault) -> Cluster:
-    """The cluster with everything that its secrets turn on."""
+    """The cluster with everything that its secrets turn on. They replace any that it had before."""
     source = f"file:{ClusterState(cluster.state_dir).secrets}"
+    cluster = _as_declared(cluster, source)
     own = {name: Secret(source, vault.passwords[name]) for name in (OPERATOR, AGENT, MARATHON)}
     given = cluster.mesos.authentication or Authentication(credentials=MappingProxyType({}), operators="all")
     granted = replace(
@@ -49,13 +50,35 @@ def secured(cluster: Cluster, vault: Vault) -> Cluster:
     )
 
 
+def _as_declared(cluster: Cluster, source: str) -> Cluster:
+    """The cluster without the passwords of its vault, which would otherwise count as settings of the inventory."""
+    granted, zookeeper = cluster.mesos.authentication, cluster.zookeeper
+    if not (cluster.vault and granted):
+        return cluster
+    credentials = {name: secret for name, secret in granted.credentials.items() if secret.reference != source}
+    if zookeeper.credentials and zookeeper.credentials.password.reference == source:
+        zookeeper = replace(zookeeper, credentials=None, other_logins=())
+    generated = {} if cluster.moving else _marathon_flags(cluster.marathon, cluster.vault)
+    flags = {name: value for name, value in cluster.marathon.flags.items() if generated.get(name) != value}
+    return replace(
+        cluster,
+        hosts=tuple(replace(host, certificate="", key=None) for host in cluster.hosts),
+        mesos=replace(cluster.mesos, authentication=replace(granted, credentials=credentials)),
+        zookeeper=zookeeper,
+        marathon=replace(cluster.marathon, flags=MappingProxyType(flags)),
+    )
+
+
 def _marathon(marathon: MarathonSettings, vault: Vault) -> MarathonSettings:
+    return replace(marathon, flags=MappingProxyType({**_marathon_flags(marathon, vault), **marathon.flags}))
+
+
+def _marathon_flags(marathon: MarathonSettings, vault: Vault) -> dict[str, str]:
     """HTTPS replaces HTTP on the same port."""
-    flags = {
+    return {
         "http_credentials": f"{OPERATOR}:{vault.passwords[OPERATOR]}",
         "disable_http": "",
         "https_port": str(marathon.port),
         "ssl_keystore_path": marathon.keystore,
         "ssl_keystore_password": vault.keystore,
     }
-    return replace(marathon, flags=MappingProxyType({**flags, **marathon.flags}))

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 import json
 import secrets
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import asdict, replace
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
+from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
@@ -21,17 +22,20 @@ from mesosctl.model.vault import (
     AGENT,
     MARATHON,
     OPERATOR,
+    SEED,
     Certified,
     Generation,
     Identity,
+    Issued,
     Revocation,
     Vault,
     agent_principal,
     fingerprint,
     ingress_principal,
+    unrevoked,
 )
 from mesosctl.private_files import state_folder, write_private
-from mesosctl.security import certificates
+from mesosctl.security import certificates, vault_merge
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)
 PASSWORD_BYTES = 24
@@ -76,6 +80,7 @@ def parse(content: bytes) -> Vault:
             rotating=document.get("rotating", len(document["generations"]) > 1),
             retired=tuple(document.get("retired", ())),
             revoked=revocations(document.get("revoked", ())),
+            issued=tuple(Issued(*entry) for entry in document.get("issued", ())),
         )
         is_whole = len(vault.authorities) == len(vault.generations) and {*PRINCIPALS} <= {*vault.passwords}
     except (TypeError, LookupError, AttributeError) as error:
@@ -94,34 +99,75 @@ def _certified(stored: Mapping[str, Any]) -> Certified:
     return Certified(Identity(*stored["identity"]), stored["keystore"], tuple(stored["names"]), stored["until"])
 
 
-def completed(
-    vault: Vault | None, cluster: Cluster, more: tuple[str, ...] = (), domains: tuple[str, ...] = ()
-) -> Vault:
+def for_masters(vault: Vault) -> str:
+    """The passwords without any private key, as a line that `parse` reads."""
+    generations = tuple(
+        replace(own, authority=Identity(own.authority.certificate, ""), passwords={**own.passwords, SEED: own.seed})
+        for own in vault.generations
+    )
+    return json.dumps(asdict(replace(vault, generations=generations, hosts={}, revoked=(), issued=())), sort_keys=True)
+
+
+class Needed(NamedTuple):
+    """A certificate that a host must have."""
+
+    host: Host
+    holder: str
+    """Its key in `Vault.hosts`."""
+    names: tuple[str, ...]
+
+    @property
+    def is_for_server(self) -> bool:
+        return self.holder == self.host.name
+
+    def is_met_by(self, certified: Certified | None, until: datetime) -> bool:
+        return bool(
+            certified and certificates.same_names(certified.names, self.names) and certified.until >= until.timestamp()
+        )
+
+
+def needed(cluster: Cluster, domains: tuple[str, ...]) -> Iterator[Needed]:
+    """The certificates of all hosts. `domains` are those of the ingress."""
+    pages = [urlsplit(f"//{name}").hostname or name for name in cluster.browser_hosts]
+
+    def for_names(host: Host, holder: str, *more: str) -> Needed:
+        return Needed(host, holder, tuple(dict.fromkeys((host.name, host.address, *more))))
+
+    for host in cluster.hosts:
+        if _is_agent_only(cluster, host):  # it gets no name that a server has
+            yield for_names(host, agent_principal(host.name))
+        elif host.roles & SERVERS:
+            yield for_names(host, host.name, "localhost", "127.0.0.1", *pages)
+    for host in cluster.hosts:
+        if Role.INGRESS in host.roles | host.left_out:
+            yield for_names(host, ingress_principal(host.name), *domains)
+
+
+def completed(vault: Vault | None, cluster: Cluster, domains: tuple[str, ...] = ()) -> Vault:
     """The secrets with all that is missing: a first generation, and certificates for hosts that have none or whose
-    certificate ends soon. `more` are further names of the servers' pages, `domains` those of the ingress. Hosts that
-    have left are revoked."""
+    certificate ends soon, as far as this machine can issue them. Hosts that have left are revoked."""
     now = datetime.now(UTC)
     vault = vault or Vault((generation(cluster.name, now),), {}, password())
+    needs = {need.holder: need for need in needed(cluster, domains)}
     certified: dict[str, Certified] = {}
-    for host in cluster.hosts:
-        if _is_agent_only(cluster, host):
-            certified |= _of_agent(vault, host, now)
-        elif host.roles & SERVERS:
-            certified[host.name] = _of_server(vault, host, more, now)
-    for host in cluster.with_role(Role.INGRESS):
-        name, names = ingress_principal(host.name), tuple(dict.fromkeys((host.name, host.address, *domains)))
-        certified[name] = _renewed(vault, vault.hosts.get(name), names, now, as_client=False)
-    known = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.hosts)
-    departed = [name for name in known if not {name, agent_principal(name)} & certified.keys()]
-    return replace(vault, hosts=certified, revoked=(*vault.revoked, *(revocation(vault, name) for name in departed)))
+    for need in needs.values():
+        certified |= _certificates_for(vault, need, now)
+    known = dict.fromkeys(name.removeprefix(agent_principal("")) for name in vault.holders)
+    departed = [name for name in known if name not in needs and agent_principal(name) not in needs]
+    revoked = (*vault.revoked, *(revocation(vault, name) for name in departed))
+    # An agent that has become a server must not look like a server that has become an agent.
+    promoted = {agent_principal(holder): holder for holder, need in needs.items() if need.is_for_server}
+    issued = (entry._replace(holder=promoted.get(entry.holder, entry.holder)) for entry in vault.issued)
+    return replace(vault, hosts=certified, revoked=revoked, issued=unrevoked(issued, revoked))
 
 
 def revocation(vault: Vault, host: str) -> Revocation:
     """What ends when a host leaves."""
-    held = [vault.hosts[name] for name in (host, agent_principal(host)) if name in vault.hosts]
-    fingerprints = tuple(fingerprint(certified.identity.certificate) for certified in held)
-    was_server = host in vault.hosts and not host.startswith(ingress_principal(""))
-    return Revocation(host, fingerprints, vault.newest.made if was_server else 0)
+    holders = (host, agent_principal(host))
+    fingerprints = [fingerprint(vault.hosts[name].identity.certificate) for name in holders if name in vault.hosts]
+    fingerprints += [entry.fingerprint for entry in vault.issued if entry.holder in holders]
+    was_server = host in vault.holders and not host.startswith(ingress_principal(""))
+    return Revocation(host, tuple(dict.fromkeys(fingerprints)), vault.newest.made if was_server else 0)
 
 
 def _is_agent_only(cluster: Cluster, host: Host) -> bool:
@@ -133,32 +179,26 @@ def _is_agent_only(cluster: Cluster, host: Host) -> bool:
     return host.has(Role.AGENT) and not host.is_server and not needs_client
 
 
-def _of_agent(vault: Vault, host: Host, now: datetime) -> dict[str, Certified]:
-    """An agent's certificate has no name that a server has, and ZooKeeper's servers refuse it from a peer."""
-    former = {host.name: vault.hosts[host.name]} if host.name in vault.hosts else {}
-    name, names = agent_principal(host.name), tuple(dict.fromkeys((host.name, host.address)))
-    if former and vault.is_recovering and name not in vault.hosts:
+def _certificates_for(vault: Vault, need: Needed, now: datetime) -> dict[str, Certified]:
+    """The entries of `Vault.hosts`. An agent that was a server keeps that certificate too."""
+    name = need.host.name
+    former = {name: vault.hosts[name]} if need.holder == agent_principal(name) and name in vault.hosts else {}
+    if former and vault.is_recovering and need.holder not in vault.hosts:
         return former
-    return {**former, name: _renewed(vault, vault.hosts.get(name), names, now, as_client=False)}
-
-
-def _of_server(vault: Vault, host: Host, more: tuple[str, ...], now: datetime) -> Certified:
-    names = tuple(dict.fromkeys((host.name, host.address, "localhost", "127.0.0.1", *more)))
-    present = _renewed(vault, vault.hosts.get(host.name), names, now, as_client=True)
-    if host.has(Role.MARATHON) and not present.keystore:
+    present = _renewed(vault, need, now)
+    if not present:
+        return former
+    if need.is_for_server and need.host.has(Role.MARATHON) and not present.keystore:
         present = replace(present, keystore=certificates.keystore(present.identity, vault.trusted, vault.keystore))
-    return present
+    return {**former, need.holder: present}
 
 
-def _renewed(
-    vault: Vault, present: Certified | None, names: tuple[str, ...], now: datetime, *, as_client: bool
-) -> Certified:
-    is_due = present and (present.names != names or present.until - now.timestamp() < RENEWED.total_seconds())
-    # A recovered authority cannot sign, and not all hosts may trust its successor yet.
-    if present and (not is_due or vault.is_recovering):
+def _renewed(vault: Vault, need: Needed, now: datetime) -> Certified | None:
+    present, signer = vault.hosts.get(need.holder), vault.signer
+    # During a recovery not all hosts may trust the new authority yet.
+    if not signer or need.is_met_by(present, now + RENEWED) or (present and vault.is_recovering):
         return present
-    signer = next(generation.authority for generation in vault.generations if generation.authority.key)
-    return certificates.certified(signer, names, now, as_client=as_client)
+    return certificates.certified(signer, need.names, now, as_client=need.is_for_server)
 
 
 def generation(cluster: str, now: datetime) -> Generation:
@@ -199,6 +239,14 @@ def with_successor(vault: Vault, cluster: Cluster) -> Vault:
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 
 
+def with_new_authority(vault: Vault, cluster: Cluster) -> Vault:
+    """For hosts that trust no authority yet. The passwords stay, because the data of a backup belong to them."""
+    now = datetime.now(UTC)
+    new = replace(vault.generations[0], authority=certificates.authority(cluster.name, now))
+    retired = (*vault.retired, *(authority.fingerprint for authority in vault.authorities))
+    return replace(vault, generations=(new,), hosts={}, rotating=False, retired=retired)
+
+
 def finish(cluster: Cluster) -> None:
     """Store that the rotation is over: no host accepts the old secrets any more."""
     state = ClusterState(cluster.state_dir)
@@ -216,7 +264,7 @@ def keep(cluster: Cluster) -> None:
         return
     with state_folder(state):
         stored = read(state)
-        if stored and stored.generations != cluster.vault.generations:
+        if stored and not vault_merge.is_up_to(cluster.vault, stored):
             raise RefusedError(
                 "another run has created or rotated the cluster's passwords in the meantime", fix="run this again"
             )

@@ -26,12 +26,12 @@ from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
 from mesosctl.model.vault import Vault
-from mesosctl.operations.backup import revisions, vault_import
+from mesosctl.operations.backup import revisions
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
 from mesosctl.private_files import keep_copy, state_folder, write_private
 from mesosctl.report import new_run_id
-from mesosctl.security import users, vault
+from mesosctl.security import users, vault, vault_merge
 from mesosctl.tasks.ssh_keys import key_of
 from mesosctl.text import plural, some
 
@@ -157,7 +157,7 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
         path = Path(os.path.normpath(folder / name))
         if path.is_relative_to(folder):
             yield from _edited(path, file, "file of the inventory", is_news=f"./{name}" in news)
-    yield from _vault_files(state, contents, may_replace=vault_import.OTHER_AUTHORITY in accepted)
+    yield from _vault_files(state, contents, may_replace=vault_merge.OTHER_AUTHORITY in accepted)
     yield from _state(contents, has_newer_hosts=state.known_hosts.name in news)
 
 
@@ -261,7 +261,7 @@ def _vault_files(state: ClusterState, contents: Contents, *, may_replace: bool) 
         what = "the certificates and passwords in the file are damaged; nothing was changed"
         raise RefusedError(what, fix="import another file. If there is none: mesosctl recover secrets") from None
     ours = _sound_vault(state)
-    merged = vault_import.merged(ours, theirs, may_replace=may_replace) if ours else theirs
+    merged = vault_merge.merged(ours, theirs, may_replace=may_replace) if ours else theirs
     what = "certificates and passwords"
     for path, text in vault.files(state, merged).items():
         is_theirs = path == state.secrets and merged == theirs  # a later release may have written more fields

@@ -28,12 +28,12 @@ from mesosctl.model import Cluster, Keys
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import METRICS
 from mesosctl.operations import agent_logins, secure
-from mesosctl.operations.backup.vault_import import merged
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls
 from mesosctl.runtime.authorization import OBJECTS
 from mesosctl.security import vault
+from mesosctl.security.vault_merge import merged
 from mesosctl.tasks import ssh_keys
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos import shared_login

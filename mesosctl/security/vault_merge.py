@@ -1,4 +1,4 @@
-"""Decides, by their content, which certificates and passwords a control machine has after an import."""
+"""Merges two copies of a cluster's secrets: this machine's with those of an export, or of a master."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from dataclasses import replace
 from enum import IntEnum
 
 from mesosctl.errors import RefusedError
-from mesosctl.model.vault import Vault, authorities, fingerprint
+from mesosctl.model.vault import Vault, authorities, fingerprint, merge_revocations, unrevoked
 
 OTHER_AUTHORITY = "other-authority"
 
@@ -27,12 +27,12 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
 
     Raises RefusedError.
     """
-    if ours.generations == theirs.generations:
-        return _with_hosts_of_both(ours, theirs)
+    if ours.trusted == theirs.trusted:
+        return _with_keys_of(theirs, _with_hosts_of_both(ours, theirs))
     if _follows(ours, theirs):
-        return ours
+        return _with_keys_of(theirs, ours)
     if _follows(theirs, ours) or may_replace:
-        return theirs
+        return _with_keys_of(ours, theirs)
     here, there = (authorities(vault.newest.authority.certificate)[0].made for vault in (ours, theirs))
     raise RefusedError(
         f"this machine and the file have different certificate authorities, made on {here} and {there} UTC, and "
@@ -42,6 +42,26 @@ def merged(ours: Vault, theirs: Vault, *, may_replace: bool) -> Vault:
     )
 
 
+def are_related(one: Vault, other: Vault) -> bool:
+    """Whether they have, or once had, an authority in common."""
+    return not _lineage(one).isdisjoint(_lineage(other))
+
+
+def is_up_to(vault: Vault, other: Vault) -> bool:
+    """Whether a vault is at the same step of the same rotation as another, or further."""
+    return vault.trusted == other.trusted or _follows(vault, other)
+
+
+def _lineage(vault: Vault) -> set[str]:
+    return {*vault.retired, *(authority.fingerprint for authority in vault.authorities)}
+
+
+def _with_keys_of(other: Vault, vault: Vault) -> Vault:
+    """An export from any step of a rotation brings the keys of the authorities that are still valid."""
+    keyed = {own.authority.certificate: own for own in (*other.generations, *vault.generations) if own.authority.key}
+    return replace(vault, generations=tuple(keyed.get(own.authority.certificate, own) for own in vault.generations))
+
+
 def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
     """Each host keeps its later certificate, unless either machine has revoked that."""
     newer_in_theirs = {
@@ -49,14 +69,15 @@ def _with_hosts_of_both(ours: Vault, theirs: Vault) -> Vault:
         for name, certified in theirs.hosts.items()
         if name not in ours.hosts or ours.hosts[name].until < certified.until
     }
-    revoked = tuple(dict.fromkeys((*ours.revoked, *theirs.revoked)))
+    revoked = merge_revocations(ours.revoked, theirs.revoked)
     revoked_fingerprints = {certificate for revocation in revoked for certificate in revocation.certificates}
     hosts = {
         name: certified
         for name, certified in {**ours.hosts, **newer_in_theirs}.items()
         if fingerprint(certified.identity.certificate) not in revoked_fingerprints
     }
-    return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked)
+    issued = unrevoked({*ours.issued, *theirs.issued}, revoked)
+    return replace(ours, hosts=hosts, rotating=ours.rotating and theirs.rotating, revoked=revoked, issued=issued)
 
 
 def _follows(later: Vault, earlier: Vault) -> bool:
