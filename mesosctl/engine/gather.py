@@ -29,6 +29,7 @@ from mesosctl.facts import (
     mesos,
     network,
     ownership,
+    record,
     ssh,
     zookeeper,
 )
@@ -46,7 +47,7 @@ from mesosctl.tasks.tools import PROGRAMS
 
 TOPICS = {"docker": docker, "network": network, "ssh": ssh, "zookeeper": zookeeper, "mesos": mesos, "disks": disks}
 """Each is a module and a program of the package `facts`."""
-IDENTITY = ("identity", "authorities")
+IDENTITY = ("identity", "authorities", "record")
 """Programs that come last, and need no variables of their own."""
 
 
@@ -198,6 +199,7 @@ class FactsReader(PrintedValues):
             zookeeper=zookeeper.read(self),
             mesos=mesos.read(self),
             identity=identity.read(self),
+            record=record.read(self),
         )
 
 

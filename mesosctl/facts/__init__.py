@@ -13,6 +13,7 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts
+from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.frozen import frozen
@@ -163,6 +164,7 @@ class Facts:
     zookeeper: ZooKeeperFacts = field(default_factory=ZooKeeperFacts)
     mesos: MesosFacts = field(default_factory=MesosFacts)
     identity: IdentityFacts = field(default_factory=IdentityFacts)
+    record: RecordFacts = field(default_factory=RecordFacts)
 
     @property
     def python(self) -> str:

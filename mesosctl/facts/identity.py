@@ -14,6 +14,8 @@ from mesosctl.model.vault import Authority, authorities
 class ClusterRecord:
     """What a host has written down about its cluster."""
 
+    id: str = ""
+    """That of the cluster's record; "" if an earlier release has written the file."""
     name: str
     servers: tuple[str, ...]
     """The addresses of the ZooKeeper servers and masters."""
@@ -38,6 +40,7 @@ class IdentityFacts:
 def read(answer: PrintedValues) -> IdentityFacts:
     """The facts in a host's answer."""
     record = ClusterRecord(
+        id=answer.first("cluster_id"),
         name=answer.first("cluster_name"),
         servers=tuple(answer.first("cluster_servers").split()),
         addresses=tuple(answer.first("cluster_addresses").split()),

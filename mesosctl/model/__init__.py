@@ -18,6 +18,7 @@ from mesosctl.frozen import frozen
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
 from mesosctl.model.origins import Origins
+from mesosctl.model.record import Record
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
@@ -508,6 +509,8 @@ class Keys:
     node_private: Secret | None = None
     replaced: str = ""
     """Public halves that this control machine has replaced or revoked, one a line: no host may accept them any more."""
+    colleagues: tuple[str, ...] = ()
+    """The operators' keys that open the servers. A new host gets them too. Set by a run."""
 
 
 @frozen(kw_only=True)
@@ -554,6 +557,8 @@ class Cluster:
     bundle: Path | None = None
     """The file with all that hosts without internet need. None: they have package sources."""
     keys: Keys = Keys()
+    record: Record | None = None
+    """What the cluster remembers, before the inventory is applied. Set by a run."""
     vault: Vault | None = None
     """The certificates and passwords of a secured cluster."""
     users: Users = ()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.model import Cluster
-from mesosctl.model.state import ClusterState
+from mesosctl.model.state import ClusterState, lines_of
 
 
 def of(cluster: Cluster) -> set[str]:
@@ -17,7 +17,4 @@ def of(cluster: Cluster) -> set[str]:
 
 def read(state: ClusterState) -> set[str]:
     """Empty for a cluster that was named by its operator."""
-    try:
-        return set(state.members.read_text(encoding="utf-8", errors="replace").splitlines())
-    except OSError:
-        return set()
+    return set(lines_of(state.members))

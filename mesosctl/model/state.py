@@ -21,6 +21,14 @@ def state_home() -> Path:
     return base / "mesosctl"
 
 
+def lines_of(path: Path) -> list[str]:
+    """The lines of a note that a later run writes again; none if it is missing or cannot be read."""
+    try:
+        return path.read_text(encoding="utf-8", errors="replace").splitlines()
+    except OSError:
+        return []
+
+
 @frozen()
 class ClusterState:
     """Names of the files below `Cluster.state_dir`; none of them needs to exist."""
@@ -31,6 +39,32 @@ class ClusterState:
     def format(self) -> Path:
         """A later release that keeps other files than these puts it there, with the number of their format."""
         return self.folder / "format"
+
+    @property
+    def record(self) -> Path:
+        """The newest record of the cluster that this machine has seen on its servers."""
+        return self.folder / "record.json"
+
+    @property
+    def machine(self) -> Path:
+        """The token by which this machine recognizes its own changes in the record. Like all hidden files, it is not
+        exported."""
+        return self.folder / ".machine"
+
+    @property
+    def inventories(self) -> Path:
+        """The paths of the inventories that have described the cluster here, one a line."""
+        return self.folder / ".inventories"
+
+    @property
+    def imported(self) -> Path:
+        """Exists from an import into an unused folder until its first contact with a cluster."""
+        return self.folder / ".imported"
+
+    @property
+    def borrowed_key(self) -> Path:
+        """The public half of an operator's key that came with an import, and so belongs to another machine."""
+        return self.folder / ".borrowed-key"
 
     @property
     def members(self) -> Path:

@@ -36,6 +36,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
 
 def _lines(record: ClusterRecord) -> Iterator[str]:
     yield f"name {record.name}"
+    if record.id:
+        yield f"id {record.id}"
     yield f"servers {' '.join(record.servers)}"
     yield f"addresses {' '.join(record.addresses)}"
     if record.zookeeper.servers:
@@ -53,7 +55,12 @@ def record_of(cluster: Cluster, host: Host, facts: Facts) -> ClusterRecord:
     """A host keeps its former addresses, because hosts that missed the change still know it by them."""
     addresses = tuple(sorted({host.address, *own_addresses(facts)}))
     ids = cluster.origins.learned.zookeeper if host.roles & SERVERS else ZooKeeperIds()
-    return ClusterRecord(name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses, zookeeper=ids)
+    # An id is only final once a server has stored it.
+    own_id = facts.identity.record.id if facts.identity.record else ""
+    cluster_id = cluster.record.id if cluster.record and cluster.record.revision else own_id
+    return ClusterRecord(
+        id=cluster_id, name=cluster.name, servers=_addresses_of_servers(cluster), addresses=addresses, zookeeper=ids
+    )
 
 
 def own_addresses(facts: Facts) -> set[str]:
