@@ -83,7 +83,7 @@ class ClusterStatus:
             "hosts": [_document(host) for host in self.hosts],
             "disasters": [asdict(disaster) for disaster in self.disasters],
             **{key: asdict(health) if health else None for key, health in self.healths.items()},
-            "out_of_date": {key: getattr(self.out_of_date, key) for key in ("id", "what", "fix")}
+            "out_of_date": {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
             if self.out_of_date
             else None,
         }

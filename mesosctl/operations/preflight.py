@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.facts import Facts
@@ -69,7 +69,7 @@ def new_hosts_are_fit(context: Context) -> None:
         Problem(id=error.check, hosts=hosts, text=error.message, fix=error.fix, may_be_accepted=True)
         for hosts, error in _grouped(results, Severity.ERROR)
     ]
-    refuse(errors, _accepted_checks(context.accepted))
+    refuse(errors, context.accepted)
     verdict = "failed, and were accepted" if errors else "passed"
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
 
@@ -83,7 +83,7 @@ def _try_proxy_login(context: Context) -> None:
         trials = proxy_trial.gather(run)
     for name, of_host in trials.items():
         if trial := proxy_trial.refused(of_host):
-            refusal = Problem(id="proxy", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
+            refusal = Problem(id="proxy-login", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
             refuse([refusal], context.accepted)
 
 
@@ -96,17 +96,12 @@ def _new_hosts(context: Context) -> list[str]:
     return [name for name in selected if name in context.facts and name not in installed]
 
 
-def _accepted_checks(accepted: Collection[str]) -> set[str]:
-    """Whoever accepts a refusal also accepts the check that reports the same problem."""
-    return {*accepted, *(check for refusal, check in safety.REPORTED.items() if refusal in accepted)}
-
-
 def _grouped(results: Sequence[CheckResult], severity: Severity) -> Iterator[tuple[tuple[str, ...], CheckResult]]:
     """Each distinct result after the list of its hosts, in the order of the checks."""
     for check in CHECKS:
         alike: dict[tuple[str, str], list[CheckResult]] = {}
         for result in results:
-            if result.check == check.id and result.severity is severity:
+            if result.check == check and result.severity is severity:
                 alike.setdefault((result.message, result.fix), []).append(result)
         for group in alike.values():
             yield tuple(result.host for result in group if result.host), group[0]

@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable, Sequence
 
 from mesosctl.errors import RefusedError
 from mesosctl.problems import Problem
+from mesosctl.problems.catalogue import accepts
 
 
 class SafetyRefusal(RefusedError):
@@ -28,5 +29,5 @@ class SafetyRefusal(RefusedError):
 
 def refuse(refusals: Iterable[Problem], accepted: Collection[str] = (), *, command: str = "bootstrap") -> None:
     """Raise SafetyRefusal for all refusals except those that may be overridden, and whose ids are `accepted`."""
-    if left := [refusal for refusal in refusals if not (refusal.may_be_accepted and refusal.id in accepted)]:
+    if left := [refusal for refusal in refusals if not any(accepts(id, refusal) for id in accepted)]:
         raise SafetyRefusal(left, command)

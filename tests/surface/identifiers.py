@@ -1,6 +1,6 @@
 """The ids that programs read in documents or pass to `--accept`, collected from the places that define them.
 
-Definitions are recognised by the names of classes and constants in any module, so that code can move.
+Those of problems are declared. The others are recognised by the names of classes and constants, so that code can move.
 """
 
 from __future__ import annotations
@@ -10,37 +10,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import mesosctl
+from mesosctl.problems.catalogue import DECLARATIONS
+from mesosctl.problems.ids import IdKind
 
-CALLS = {
-    "refusal": ("Problem", "AgentChange"),
-    "check": ("Check",),
-    "stage": ("Stage",),
-    "cause": ("Cause", "HostFailure", "TransportError", "cause"),
-}
+KINDS = {IdKind.PREFLIGHT: "check", IdKind.REFUSAL: "refusal", IdKind.MISTAKE: "refusal"}
+"""How the record names the kinds of declared ids. All others are causes."""
+CALLS = {"stage": ("Stage",)}
 """By kind of id: the classes and functions that take one as their first argument."""
-VARIABLES = {
-    "refusal": (
-        "LOST_APPS",
-        "LOST_SETTINGS",
-        "LOST_VOLUMES",
-        "LOST_SECRETS",
-        "LOST_NAMES",
-        "LOST_URLS",
-        "LOST_HOST",
-        "LOST_OWNER",
-        "LOST_AUTHORITY",
-        "FOREIGN_IDS",
-        "OTHER_CLUSTER",
-        "CLUSTER_NAME",
-        "CLUSTER_SECURED",
-        "CLUSTER_SECRETS",
-        "HOST_AUTHORITY",
-        "OTHER_AUTHORITY",
-        "WAITING_DATA",
-    ),
-    "cause": ("SIGNS", "cause", "KEEPS_EXITING", "LOCK_LOST", "LOGIN_LOST", "NO_SPACE", "EXIT_STATUS"),
-    "status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS"),
-}
+VARIABLES = {"status": ("PASSED", "FAILED", "NOT_APPLICABLE", "RESULTS")}
 """By kind of id: the variables that are set to one, or to a table whose rows begin with one."""
 ENUMS = ("Status", "EnsembleVerdict", "Severity", "State", "Way")
 """Their values are the words for a status."""
@@ -50,6 +27,8 @@ WORDS = ("auto", "follower", "leader", "missing")
 
 def identifiers() -> Iterator[str]:
     """A line `id KIND ID` for each, and `promise NAME` for each acceptance check."""
+    for row in DECLARATIONS:
+        yield from (f"id {KINDS.get(row.kind, 'cause')} {id}" for id in (*row.ids, *row.aliases))
     root = Path(mesosctl.__file__).parent
     for path in sorted(root.rglob("*.py")):
         if path.relative_to(root).parts[0] != "runtime":
@@ -87,8 +66,6 @@ def _words(value: ast.expr) -> Iterator[str]:
     match value:
         case ast.Constant(value=str(word)) if word:
             yield word
-        case ast.JoinedStr(values=[ast.Constant(value=str(word)), *_]):  # package-removal:NAMES
-            yield word.removesuffix(":")
         case ast.IfExp(body=first, orelse=second) | ast.BoolOp(values=[first, second]):
             yield from (*_words(first), *_words(second))
         case ast.Tuple(elts=[ast.Tuple(), *_] as rows) | ast.Dict(values=rows):

@@ -10,7 +10,7 @@ from tests.unit.imports import imports_of
 LAYERS = (
     {"atomic_files", "errors", "frozen", "polling", "text", "__version__"},
     {"problems"},
-    {"app_diagnosis", "explanations", "model", "templates"},
+    {"app_diagnosis", "model", "templates"},
     {"settings"},
     {"mask", "private_files", "report"},
     {"facts", "resources", "security"},

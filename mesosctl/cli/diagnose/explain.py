@@ -3,12 +3,17 @@
 from __future__ import annotations
 
 import itertools
+import re
 import shutil
 import textwrap
 
 import click
 
-from mesosctl import explanations
+from mesosctl.problems import catalogue
+from mesosctl.problems.ids import Declaration, IdKind
+
+_LINK = re.compile(r"\[([^\]]+)\]\([^)]+\)")
+_MEANINGS = {IdKind.PREFLIGHT: "What is checked", IdKind.REFUSAL: "Why it is refused"}
 
 
 @click.command(short_help="Explain the id of a check, a refusal or a failure.")
@@ -18,16 +23,25 @@ def explain(id: str | None) -> None:
 
     For instance: mesosctl explain agent-removed
     """
-    rows = explanations.explain(id) if id else explanations.explanations()
-    for number, (section, of_section) in enumerate(itertools.groupby(rows, lambda row: row.section)):
+    rows = catalogue.explain(id) if id else catalogue.DECLARATIONS
+    for number, (kind, of_kind) in enumerate(itertools.groupby(rows, lambda row: row.kind)):
         if number > 0:
             click.echo()
-        click.secho(section, bold=True)
+        click.secho(kind.value, bold=True)
         if id:
-            for heading, text in (field for row in of_section for field in row.fields.items()):
-                _paragraph(f"{heading[0].upper()}{heading[1:]}: {text}")
+            for row in of_kind:
+                _print_declaration(row)
         else:
-            _paragraph(", ".join(sorted({name for row in of_section for name in row.ids})))
+            _paragraph(", ".join(sorted({name for row in of_kind for name in row.ids})))
+
+
+def _print_declaration(row: Declaration) -> None:
+    fields = {_MEANINGS.get(row.kind, "Meaning"): row.meaning, "How it works": row.method, "What to do": row.advice}
+    for heading, text in fields.items():
+        if text:
+            _paragraph(_LINK.sub(r"\1", f"{heading}: {text}"))
+    if row.aliases:
+        _paragraph(f"Ids of this problem: {', '.join((*row.ids, *row.aliases))}")
 
 
 def _paragraph(text: str) -> None:

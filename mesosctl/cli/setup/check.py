@@ -109,19 +109,19 @@ def _show(session: Session, findings: Sequence[CheckResult]) -> None:
 def _lines(findings: Sequence[CheckResult], width: int, *, verbose: bool) -> Iterator[str]:
     """The lines of a report. What is the same on several hosts is shown once. Passed checks are counted, or listed with
     `verbose`."""
-    for item in CHECKS:
-        of_check = [finding for finding in findings if finding.check == item.id]
+    for check_id in CHECKS:
+        of_check = [finding for finding in findings if finding.check == check_id]
         groups: dict[tuple[Severity, str, str], list[str]] = {}
         for finding in of_check:
             groups.setdefault((finding.severity, finding.message, finding.fix), []).append(finding.host)
         fine = [finding.host for finding in of_check if finding.severity is Severity.OK]
         if fine and not verbose:
-            yield _line(Severity.OK, item.id, host_list(dict.fromkeys(fine), width - 27) or "the cluster")
+            yield _line(Severity.OK, check_id, host_list(dict.fromkeys(fine), width - 27) or "the cluster")
         for (severity, message, fix), hosts in groups.items():
             if severity is Severity.OK and not verbose:
                 continue
             where = host_list(hosts, width // 2) if any(hosts) else "the cluster"
-            yield from _wrapped(_line(severity, item.id, f"{where}: "), message, width)
+            yield from _wrapped(_line(severity, check_id, f"{where}: "), message, width)
             if fix:
                 yield from _wrapped(" " * 25 + "→ ", fix, width)
 

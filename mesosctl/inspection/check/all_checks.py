@@ -57,7 +57,7 @@ def findings(
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)
     results += safety.findings(cluster, facts, results, unchecked)
-    check_order = {check.id: place for place, check in enumerate(CHECKS)}
+    check_order = {check: place for place, check in enumerate(CHECKS)}
     host_order = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
     return sorted(results, key=lambda finding: (host_order[finding.host], check_order[finding.check]))
 

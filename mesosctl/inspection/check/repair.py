@@ -71,4 +71,4 @@ _REPAIRS: Mapping[str, Callable[[Cluster, Host, Facts], list[Resource]]] = {
     "names": _names,
     "selinux": _selinux,
 }
-"""Repairs by the id of the check. A test compares them with `Check.repairable`."""
+"""Repairs by the id of the check. A test compares them with the declared advice."""

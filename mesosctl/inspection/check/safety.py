@@ -8,18 +8,11 @@ from mesosctl.facts import Facts
 from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster
 from mesosctl.problems import Severity
+from mesosctl.problems.catalogue import canonical
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import identity
 
 ID = "safety"
-
-REPORTED = {
-    "host-address": "address",
-    "docker-bridge": "docker-network",
-    "mesos-python": "python",
-    "port-foreign": "ports",
-}
-"""Refusals by id that repeat an error of another check."""
 
 
 def findings(
@@ -29,7 +22,7 @@ def findings(
 
     `others` are the findings of the other checks, `unchecked` the facts of hosts that are not checked themselves.
     """
-    errors = {(finding.check, finding.host) for finding in others if finding.severity is Severity.ERROR}
+    errors = {(canonical(finding.check), finding.host) for finding in others if finding.severity is Severity.ERROR}
     refused: set[str] = set()
     everyone = {**unchecked, **facts}
     # What the other checks would say about another cluster's hosts misleads.
@@ -37,7 +30,7 @@ def findings(
     for refusal in refusals:
         for name in refusal.hosts or [""]:
             refused.add(name)
-            if (REPORTED.get(refusal.id), name) in errors:
+            if (refusal.id, name) in errors:
                 continue
             override = f"; to do it anyway: bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
             yield CheckResult(

@@ -1,23 +1,98 @@
-"""`mesosctl explain` knows every id that a command can print."""
+"""`mesosctl explain` knows every id that a command can print. GOLDEN=update writes docs/reference/checks.md."""
+
+import ast
+import importlib
+import re
+from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
 
 from mesosctl.cli import root
+from mesosctl.engine.failure_causes import SIGNS
 from mesosctl.errors import UsageError
-from mesosctl.explanations import explain, explanations
-from tests.surface.identifiers import identifiers
+from mesosctl.problems import Problem
+from mesosctl.problems.catalogue import DECLARATIONS, accepts, explain, is_known
+from mesosctl.problems.ids import IdKind
+from mesosctl.tasks.components import COMPONENTS
+from tests.unit.expected_files import assert_same
+from tests.unit.toolkit_source import modules
+
+PAGE = Path(__file__).parents[3] / "docs/reference/checks.md"
+TAKE_AN_ID = ("Problem", "Cause", "HostFailure", "TransportError", "AgentChange", "Withdrawal")
+UNHEALTHY = {f"{component.role}-unhealthy" for component in COMPONENTS if component.probe.summary_key}
 
 
 def output(*arguments):
     return " ".join(CliRunner().invoke(root, ["explain", *arguments], catch_exceptions=False).output.split())
 
 
-def test_every_check_refusal_and_cause_is_explained():
-    lines = [line.split() for line in identifiers()]
-    used = {words[2] for words in lines if words[1] in ("check", "refusal", "cause")}
+def ids_of(expression, module):
+    """The ids that an argument can stand for, as far as the source shows."""
+    match expression:
+        case ast.Constant(value=str(id)):
+            yield id
+        case ast.IfExp(body=first, orelse=second):
+            yield from (*ids_of(first, module), *ids_of(second, module))
+        case ast.Name(id=name) | ast.Attribute(attr=name) if name.isupper():
+            yield eval(ast.unparse(expression), vars(importlib.import_module(module)))
+
+
+def test_every_id_in_use_is_declared():
+    used = UNHEALTHY | {sign[0] for sign in SIGNS}
+    for module, tree in modules().items():
+        for node in ast.walk(tree):
+            match node:
+                case ast.Call(func=ast.Name(id=name), args=args, keywords=keywords) if name in TAKE_AN_ID:
+                    for value in args[:1] or [keyword.value for keyword in keywords if keyword.arg in ("id", "cause")]:
+                        used.update(ids_of(value, module))
+                case ast.Assign(targets=[ast.Name(id="cause")], value=value) if ".transport" in module:
+                    used.update(ids_of(value, module))
     assert len(used) > 100
-    assert used - {id for row in explanations() for id in row.ids} == set(), "add them to docs/reference/checks.md"
+    assert {id for id in used if not is_known(id)} == set(), "declare them in mesosctl/problems/ids"
+
+
+def test_every_declared_id_is_in_use():
+    """Otherwise an id could be renamed where it is raised, while its declaration keeps the record of releases happy."""
+    trees = [tree for module, tree in modules().items() if not module.startswith("mesosctl.problems")]
+    texts = {str(node.value).rstrip(":") for tree in trees for node in ast.walk(tree) if isinstance(node, ast.Constant)}
+    assert {id for row in DECLARATIONS for id in row.ids} - texts - UNHEALTHY == set(), "keep a former id as an alias"
+
+
+def table(kind):
+    rows = [row for row in DECLARATIONS if row.kind is kind]
+    has_advice = any(row.advice for row in rows)
+    meaning = {IdKind.PREFLIGHT: "what is checked", IdKind.REFUSAL: "why it is refused"}.get(kind, "meaning")
+    lines = [("id", meaning, "what to do"), ("---", "---", "---")]
+    for row in rows:
+        ids = [*(f"`{id}`" for id in row.ids), *(f"alias `{alias}`" for alias in row.aliases)]
+        lines.append((", ".join(ids), f"{row.meaning} {row.method}".strip(), row.advice))
+    return "".join(f"| {' | '.join(cells if has_advice else cells[:2])} |\n" for cells in lines)
+
+
+def test_the_manual_has_the_declared_ids():
+    page = PAGE.read_text()
+    for kind in IdKind:
+        old = re.compile(r"^\| id \|.*\n(\|.*\n)+", re.MULTILINE).search(page, page.index(f"## {kind.value}\n"))
+        page = page[: old.start()] + table(kind) + page[old.end() :]
+    assert_same(page, PAGE)
+
+
+@pytest.mark.parametrize(
+    ("typed", "raised", "is_accepted"),
+    [
+        ("proxy", "proxy-login", True),
+        ("proxy-login", "proxy", True),
+        ("port-foreign", "ports", True),
+        ("agent-tls", "agent-authentication", False),
+        ("package-removal:podman", "package-removal:podman", True),
+        ("package-removal:podman", "package-removal:podman,runc", False),
+        ("package-removal", "package-removal:podman", False),
+    ],
+)
+def test_a_problem_is_accepted_by_its_id_or_an_alias(typed, raised, is_accepted):
+    assert accepts(typed, Problem(raised, (), "text", may_be_accepted=True)) == is_accepted
+    assert not accepts(typed, Problem(raised, (), "text"))
 
 
 def test_a_refusal_is_explained_with_its_remedy_and_without_markup():
@@ -29,7 +104,7 @@ def test_a_refusal_is_explained_with_its_remedy_and_without_markup():
 
 
 def test_an_id_with_several_meanings_shows_each():
-    assert [row.section for row in explain("authentication")] == ["Preflight checks", "Connection failures"]
+    assert [row.kind.value for row in explain("authentication")] == ["Preflight checks", "Connection failures"]
 
 
 def test_an_id_can_be_pasted_from_a_message():
@@ -37,7 +112,7 @@ def test_an_id_can_be_pasted_from_a_message():
 
 
 def test_without_an_id_all_are_listed():
-    assert set(output().replace(",", "").split()) >= {id for row in explanations() for id in row.ids}
+    assert set(output().replace(",", "").split()) >= {id for row in DECLARATIONS for id in row.ids}
 
 
 def test_a_mistyped_id_gets_a_suggestion():
@@ -46,5 +121,5 @@ def test_a_mistyped_id_gets_a_suggestion():
 
 
 def test_no_explanation_only_points_to_a_row_or_a_link_that_the_reader_cannot_see():
-    texts = [text for row in explanations() for text in row.fields.values()]
+    texts = [text for row in DECLARATIONS for text in (row.meaning, row.advice)]
     assert [text for text in texts if text.startswith(("The same.", "As above", "See "))] == []

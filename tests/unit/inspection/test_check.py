@@ -49,6 +49,7 @@ from mesosctl.model import (
 )
 from mesosctl.model.expiry import Expiry
 from mesosctl.problems import Problem, Severity
+from mesosctl.problems.ids import preflight
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Block, Packages, Service
 from mesosctl.tasks import ports, safety_checks
@@ -102,7 +103,7 @@ def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, li
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
     found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.host]
     assert {finding.severity for finding in found} == {Severity.OK}
-    of_hosts = [check.id for check in CHECKS if check.id not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
+    of_hosts = [check for check in CHECKS if check not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
     assert [finding.check for finding in found if finding.host == "m1"] == of_hosts
 
 
@@ -283,7 +284,7 @@ def test_findings_follow_from_facts(
 
 def test_every_check_has_a_case_that_is_not_in_order() -> None:
     tried = {check for check, _, _, severity, _ in TABLE if severity is not Severity.OK}
-    assert tried == {check.id for check in CHECKS} - {"ssh", "docker", *OF_THE_CLUSTER}
+    assert tried == set(CHECKS) - {"ssh", "docker", *OF_THE_CLUSTER}
 
 
 class TestSafety:
@@ -431,13 +432,7 @@ class TestRepair:
         assert self.resources("m1", cluster(selinux=SelinuxMode.DISABLED), selinux="enforcing") == []
 
     def test_the_list_of_checks_says_what_is_repairable(self) -> None:
-        assert {check.id for check in CHECKS if check.repairable} == set(repair._REPAIRS)
-
-
-def test_the_documentation_lists_the_checks() -> None:
-    text = (Path(__file__).parents[3] / "docs/reference/checks.md").read_text()
-    rows = re.findall(r"^\| `([a-z-]+)` \| (.*) \| (yes)? ?\|$", text, re.MULTILINE)
-    assert rows == [(check.id, check.title, "yes" if check.repairable else "") for check in CHECKS]
+        assert {row.ids[0] for row in preflight.IDS if "check --fix" in row.advice} == set(repair._REPAIRS)
 
 
 class TestProbes:

@@ -1,0 +1,54 @@
+"""Looks up the declared ids of problems, for `explain` and `--accept`."""
+
+from __future__ import annotations
+
+import difflib
+
+from mesosctl.errors import UsageError
+from mesosctl.problems import Problem
+from mesosctl.problems.ids import (
+    Declaration,
+    IdKind,
+    agents,
+    apps,
+    connections,
+    hosts,
+    identity,
+    masters,
+    preflight,
+    recovery,
+    runs,
+    services,
+    zookeeper,
+)
+
+_SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, apps, recovery, connections, runs)
+DECLARATIONS = tuple(row for kind in IdKind for subject in _SUBJECTS for row in subject.IDS if row.kind is kind)
+"""In the order of the manual: by kind, and then by subject."""
+_CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
+_KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}
+
+
+def canonical(id: str) -> str:
+    """Return the id that an alias stands for, and any other id unchanged."""
+    return _CANONICAL.get(id, id)
+
+
+def is_known(id: str) -> bool:
+    """Whether an id is declared. It may have an argument, as `package-removal:podman` does."""
+    return id.partition(":")[0] in _KNOWN
+
+
+def accepts(id: str, problem: Problem) -> bool:
+    """Whether `--accept ID` overrides a problem. An argument must match too: it says what the operator gives up."""
+    return problem.may_be_accepted and canonical(id) == canonical(problem.id)
+
+
+def explain(id: str) -> list[Declaration]:
+    """Return all declarations of an id, which may be written as messages show it: `[package-removal:podman]`."""
+    id = id.strip("[]").partition(":")[0].lower()
+    if is_known(id):
+        return [row for row in DECLARATIONS if id in (*row.ids, *row.aliases)]
+    similar = difflib.get_close_matches(id, _KNOWN)
+    hint = f"did you mean {' or '.join(similar)}? " if similar else ""
+    raise UsageError(f"unknown id {id!r}", fix=f"{hint}`mesosctl explain` lists all ids")

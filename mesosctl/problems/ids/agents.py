@@ -1,0 +1,102 @@
+"""The ids of problems with agents, their disks and their Docker engine."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.REFUSAL,
+        "agent-authentication",
+        "agent-tls",
+        meaning="Running executors could no longer talk to their agent, because it requires a credential, or turns TLS "
+        "on or off.",
+        advice="Choose a time when the tasks may end. Frameworks start them again.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "agent-containers",
+        meaning="Changed container settings would make an agent lose its running containers.",
+        advice="Drain the agent, change it alone with `--limit HOST`, and undrain it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "agent-identity",
+        meaning="An agent with tasks would not start with its new attributes, resources, address or port.",
+        advice="Make it a new agent, with the steps in the message: drain it, stop it, remove the link "
+        "`meta/slaves/latest` in its `work_dir`, change and start it, and undrain it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "agent-removed",
+        meaning="A host would lose the role `agent`, and its tasks would end. In a secured cluster, also an agent with "
+        "tasks that is missing from the inventory.",
+        advice="`mesosctl drain HOST` first, or [`mesosctl remove HOST`](../hosts.md#remove-a-host).",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "agent-work-dir",
+        meaning="With a new `mesos.agent.work_dir` it would be a new agent, without its tasks and persistent volumes.",
+        advice="Drain the agent, change it alone with `--limit HOST`, and undrain it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-bridge",
+        meaning="Docker would start with a `bip` of yours that hides a host, the proxy, a name server or an open "
+        "connection; or no free network is left.",
+        advice="Set another `bip` in `/etc/docker/daemon.json`.",
+        aliases=("docker-network",),
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "disk-foreign",
+        meaning="A [disk](../inventory.md#hosts-that-differ) of the type `mount` has files that the agent did not "
+        "write. A task would get them, and they would be deleted with its volume.",
+        advice="Move them away, or declare a directory on that disk with `type: path`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "disk-not-mounted",
+        "disk-size",
+        meaning="No file system is mounted at a disk of the type `mount`, or a disk's file system is smaller than its "
+        "`size`.",
+        advice="Mount it and add it to `/etc/fstab`, or correct the inventory.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-mirrors",
+        meaning="`daemon.json` is not valid, or Docker has `--registry-mirror` on its command line and would not start "
+        "with both.",
+        advice="Repair the file, or move that mirror to `docker.mirrors`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "docker-channel",
+        "docker-engine",
+        "docker-package",
+        "docker-release",
+        meaning="The host cannot have the declared Docker engine, or has podman or a snap in its place.",
+        advice="Choose another [`docker.source`](../inventory.md#docker-the-engine-of-the-agents), or remove the other "
+        "engine.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "cut-off",
+        meaning="An agent with tasks is not connected to the master, or an app is waiting for such an agent.",
+    ),
+    declare(
+        IdKind.CAUSE, "docker-stopped", meaning="An agent accepts containers, but its Docker engine is not running."
+    ),
+    declare(
+        IdKind.CAUSE,
+        "launch-failed",
+        "log-unreadable",
+        "port-blocked",
+        meaning="The probe of an agent has failed at that step.",
+    ),
+    declare(IdKind.CAUSE, "unregistered", meaning="An agent is running, but the leading master does not list it."),
+    declare(
+        IdKind.CAUSE,
+        "disk-not-mounted",
+        meaning="No file system is mounted at an agent's disk of the type `mount`. The agent does not start without "
+        "it.",
+    ),
+)

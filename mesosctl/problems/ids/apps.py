@@ -1,0 +1,98 @@
+"""The ids of problems with apps, pods, jobs and their volumes."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.REFUSAL,
+        "lost-secrets",
+        "lost-names",
+        "lost-urls",
+        meaning="Secrets, names, the ingress, or one of its groups or service ports would be turned off under the "
+        "[apps and jobs that use them](../bootstrap.md#apps-that-depend-on-an-operation).",
+        advice="Keep the setting, or change those definitions first.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "lost-host",
+        meaning="A host would lose the role `agent`, and the constraints of an app or a job allow no other.",
+        advice="Keep the role, or change those constraints first.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "lost-owner",
+        meaning="New tasks would run as another account, which may be unable to write to their `hostPath`.",
+        advice="Set `user` in those definitions, or change the files' owner.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "unknown-field",
+        meaning="A field is misspelt, misplaced, or one of Compose or Kubernetes, such as `replicas`.",
+        advice="Use the field that the message names.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "dropped-field",
+        meaning="A field has no effect where it stands, such as `portMappings` on the host's network.",
+        advice="Add what the message names.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "unknown-label",
+        meaning="A label for the ingress or a VIP is misspelt, misplaced, or for a port that the app lacks.",
+        advice="Correct it. Ports count from 0.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "not-served",
+        meaning="A host name, port or VIP would not be served, because of a wrong value or an unknown group.",
+        advice="Correct it. Accept it if another load balancer serves the app.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "unknown-volume",
+        meaning="A relative `hostPath` names nothing, or nothing mounts a persistent volume. Data would be lost at the "
+        "next restart.",
+        advice="Give the persistent volume the absolute path of the data.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "unknown-reference",
+        meaning="A dependency is misspelt, or `$PORT1` or `${NAME}` refers to nothing.",
+        advice="Correct it. Nothing is substituted in `env` or in an image's name.",
+    ),
+    declare(
+        IdKind.MISTAKE,
+        "waiting-data",
+        meaning="A new app or pod may start on another agent than the one where `volume restore` has left data for it. "
+        "It would get an empty volume.",
+        advice="Add the constraint on `hostname` that the message shows.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "drained-volume",
+        meaning="An app is waiting for its volume, and the agent that holds it is drained.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "drained",
+        meaning="An app cannot be placed because an agent is drained. If all apps fit, a drained agent is listed, but "
+        "is not a problem.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "lost-volume",
+        meaning="An app is waiting for a volume on a host that is not an agent of the inventory.",
+    ),
+    declare(IdKind.CAUSE, "missing-volume", meaning="An app is waiting for a volume that its agent does not offer."),
+    declare(IdKind.CAUSE, "secrets-off", meaning="An app is waiting for a secret, and secrets are turned off."),
+    declare(IdKind.CAUSE, "held", meaning="An instance is held stopped while a command reads or fills its volume."),
+    declare(
+        IdKind.CAUSE, "full", meaning="An app is waiting, and other tasks fill all agents that are large enough for it."
+    ),
+    declare(
+        IdKind.CAUSE,
+        "apps-stuck",
+        meaning="An app cannot run or is not served, for another reason that is not its own fault.",
+    ),
+)

@@ -1,0 +1,69 @@
+"""The ids of problems with a host's system, packages, network and proxy."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.REFUSAL,
+        "clusterd-system",
+        meaning="No packages of Clusterd are known for the host's system.",
+        advice="Use [another system or a mirror](../apache-mesos.md#clusterd).",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "host-address",
+        meaning="A service would have to listen on an `address` that its host does not have.",
+        advice="Put the public address or the alias into [`ssh.address`](../networks.md#hosts-behind-nat-and-aliases).",
+        aliases=("address",),
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "maven-settings",
+        meaning="Maven's settings on the host cannot be read, so the proxy cannot be added.",
+        advice="Repair or remove the file, or set `proxy.tools.maven: false`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "mesos-kernel",
+        meaning="An agent's kernel is older than Linux 4.12, which the bundled runtime needs.",
+        advice="Boot a newer kernel, or run Apache Mesos.",
+    ),
+    declare(IdKind.REFUSAL, "mesos-program", meaning="The host has no program to run.", advice="Correct the path."),
+    declare(
+        IdKind.REFUSAL,
+        "mesos-python",
+        meaning="The host has no Python for the bundled runtime.",
+        advice="Install Python 3.11 or newer.",
+        aliases=("python",),
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "package-removal",
+        meaning="Installing packages would remove others.",
+        advice="Choose other software in the inventory, or accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "port-foreign",
+        meaning="Another program listens on a port that a service needs; for the names, on port 53 of all addresses.",
+        advice="Stop it, choose another port, or for 80 and 443 remove the role `ingress` from the host. Accept it "
+        "only if the two listen on different addresses.",
+        aliases=("ports",),
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "service-foreign",
+        meaning="The unit, configuration or directory of another service, such as Prometheus, [is not "
+        "mesosctl's](#what-belongs-to-mesosctl).",
+        advice="Remove it, choose another directory, or accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "proxy-login",
+        meaning="`bootstrap` or `proxy set` would write a login that [the proxy refuses](../proxy.md#the-trial).",
+        advice="Correct `proxy.username` and `proxy.password`. Accept it if the proxy will get the new password later.",
+        aliases=("proxy",),
+    ),
+    declare(IdKind.CAUSE, "names", meaning="An installed host no longer resolves the name of another."),
+    declare(IdKind.CAUSE, "python-replaced", meaning="The Python that the runtime was installed for is gone."),
+)

@@ -1,0 +1,70 @@
+"""The ids of problems with a cluster's identity, secrets and certificates."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.REFUSAL,
+        "cluster-name",
+        meaning="The hosts know the cluster by a different `name`.",
+        advice="Check the inventory. To [rename the cluster](../hosts.md#hosts-know-their-cluster), accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "cluster-secrets",
+        meaning="This machine lacks the certificates and passwords that the hosts have. `unlock` does not need them, "
+        "and `reset` can accept it.",
+        advice="`state import`, or [`recover secrets`](../recovery.md#the-control-machine-is-lost).",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "cluster-secured",
+        meaning="The cluster is secured, and the inventory is not.",
+        advice="Get the current inventory.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "host-authority",
+        meaning="A host trusts a different certificate authority from the servers and this machine.",
+        advice="Check its address, then accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "copied-inventory",
+        meaning="The inventory has a name that mesosctl generated, but none of that cluster's servers or hosts.",
+        advice="In a copy for another cluster, delete `name`. If all hosts were replaced, accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "lost-authority",
+        meaning="A rotation would give host names in `ingress.domains` certificates that their clients do not trust "
+        "yet.",
+        advice="Add `--pause`, give the clients the new `ca.pem`, then accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "other-authority",
+        meaning="`state import`: the file and this machine have unrelated certificate authorities.",
+        advice="Accept it if `status` says that this machine's is not the cluster's.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "other-cluster",
+        meaning="A host [belongs to another cluster](../hosts.md#hosts-know-their-cluster).",
+        advice="Check the inventory, or `remove` the host from its cluster first.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "certificate",
+        "authority",
+        meaning="A host's certificate has less than 14 days left; its authority has expired.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "identity",
+        "secrets",
+        meaning="The hosts belong to a different cluster from the one in the inventory, or this machine lacks their "
+        "secrets.",
+    ),
+    declare(IdKind.CAUSE, "moving", "rotation", meaning="`secure` or `secure --rotate` was interrupted. Run it again."),
+)

@@ -1,0 +1,165 @@
+"""The ids of the preflight checks, in the order in which `check` reports them."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.PREFLIGHT, "ssh", meaning="The host can be reached over SSH, its host key is known, and the login works."
+    ),
+    declare(IdKind.PREFLIGHT, "sudo", meaning="The login can become root."),
+    declare(IdKind.PREFLIGHT, "lock", meaning="No other run of mesosctl is working on the host."),
+    declare(
+        IdKind.PREFLIGHT,
+        "os",
+        meaning="The operating system belongs to the Debian or RHEL family and has its package manager.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "tools",
+        meaning="The programs that mesosctl runs on the host, such as `tar`, are installed.",
+        advice="Run `mesosctl check --fix`.",
+    ),
+    declare(IdKind.PREFLIGHT, "hardening", meaning="Neither fapolicyd nor FIPS mode restricts what the host can run."),
+    declare(
+        IdKind.PREFLIGHT,
+        "python",
+        meaning="Python is installed, for the bundled runtime.",
+        advice="Run `mesosctl check --fix`.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "java",
+        meaning="Java 8 or later is installed or will be, if the host runs ZooKeeper or Marathon.",
+    ),
+    declare(IdKind.PREFLIGHT, "docker", meaning="Docker is installed or will be, if an agent runs Docker containers."),
+    declare(IdKind.PREFLIGHT, "memory", meaning="There is enough memory for the host's roles."),
+    declare(
+        IdKind.PREFLIGHT,
+        "disk",
+        meaning="There is enough disk space for packages, data and logs.",
+        method="Looks at the file systems of `/`, `/usr`, `/var` and of every directory in which the host's roles keep "
+        "data or logs. Less than 500 MB free is an error, less than 2 GB a warning. A file system with fewer than "
+        "5,000 free inodes counts as full.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "mounts",
+        meaning="The file systems that mesosctl writes to are writable, and let programs run.",
+        method="Asks `findmnt` about `/etc`, `/usr`, `/usr/local`, `/opt` and the directories of data and logs. "
+        "`noexec` on an agent's `work_dir` is a warning, because only fetched programs fail.",
+    ),
+    declare(IdKind.PREFLIGHT, "cgroups", meaning="The kernel has control groups, if the host runs an agent."),
+    declare(
+        IdKind.PREFLIGHT,
+        "selinux",
+        meaning="SELinux is in the mode that the inventory declares.",
+        advice="Run `mesosctl check --fix`.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "clock-skew",
+        meaning="The clock is within `time.max_skew` seconds of the median of all hosts.",
+        method="Compares each host's clock with the median of all hosts that answered, accurate to half a round trip.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "time-sync",
+        meaning="A service keeps the clock synchronised.",
+        advice="Run `mesosctl check --fix`.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "names",
+        meaning="The names of the hosts that this one connects to resolve to the inventory's addresses.",
+        method="A name that does not resolve is an error once both hosts are installed. cloud-init's "
+        "`manage_etc_hosts` is a warning.",
+        advice="Run `mesosctl check --fix`.",
+    ),
+    declare(IdKind.PREFLIGHT, "address", meaning="The inventory's `address` is one of the host's own."),
+    declare(
+        IdKind.PREFLIGHT,
+        "docker-network",
+        meaning="Docker's networks do not hide other hosts or the proxy from an agent.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "ports",
+        meaning="The ports that the host's roles need are free, or used by the cluster's own services.",
+        method="A port in use is fine if its process belongs to a unit that mesosctl wrote. Otherwise `ss` names the "
+        "process.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "firewall",
+        meaning="An active firewalld or ufw has the cluster's rules, or `bootstrap` will add them.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "node-ports",
+        meaning="The host can connect to the services on the other hosts; no firewall blocks them.",
+        method="Each host connects to the ports that it will need on the others, and Marathon's hosts to the first "
+        "port of each agent's range. A port that `bootstrap` will [open](../networks.md#firewalls) is not an error. A "
+        "refused connection is an error only if something listens on that port. A timeout is always an error.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "proxy",
+        meaning="The declared proxy can be reached, and accepts the login.",
+        method="The hosts [try the inventory's login](../proxy.md#the-trial). Only a refused login is an error.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "proxy-override",
+        meaning="No other file takes precedence over the declared proxy.",
+        method="Warns of [files that set another proxy](../proxy.md#files-that-take-precedence).",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "package-source",
+        meaning="Packages can be downloaded, through the declared proxy if there is one.",
+        method="Downloads the first file of each server that the package manager uses, with the package manager's own "
+        "downloader (`apt-helper`, or `curl` with dnf and yum) and the proxy settings that `bootstrap` will write. If "
+        "the hosts are installed from [a bundle](../offline.md), it checks that the bundle has all packages instead. "
+        "With `ingress.acme`, it asks dnf on the ingress hosts whether a repository has `dehydrated`.",
+    ),
+    declare(IdKind.PREFLIGHT, "authentication", meaning="Services accept changes only with a password."),
+    declare(
+        IdKind.PREFLIGHT,
+        "certificates",
+        meaning="The installed certificates and their authority are valid for more than 90 days.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "zookeeper-tls",
+        meaning="A secured cluster encrypts the connections to and among ZooKeeper's servers.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "hardening-keys",
+        meaning="A secured cluster has all options of the inventory's `hardening` on.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "mixed-roles",
+        meaning="No host of a secured cluster runs both tasks and ZooKeeper, a master or Marathon.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "agent-secrets",
+        meaning="No agent-only host or removed host has had a secret that is still valid elsewhere.",
+    ),
+    declare(IdKind.PREFLIGHT, "volume-trash", meaning="Agents keep destroyed persistent volumes for a while."),
+    declare(
+        IdKind.PREFLIGHT,
+        "defaults",
+        meaning="The inventory has an edition of the defaults for production, or sets their keys itself.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
+        "safety",
+        meaning="No safety check refuses `bootstrap`: it would lose no data, and there are packages for the host.",
+        method="Runs the safety checks that `bootstrap` applies before it changes a host. In the JSON document, "
+        "`refusal` is the id that `bootstrap --accept` takes, and `host` is empty if the finding concerns the whole "
+        "cluster.",
+    ),
+)

@@ -1,0 +1,67 @@
+"""The ids of refusals to remove, patch or recover hosts, and to restore backups."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(
+        IdKind.REFUSAL,
+        "host-not-lost",
+        meaning="`recover quorum`: this machine or another host still reaches a host that was named as lost.",
+        advice="Switch it off, or start its ZooKeeper.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "lost-apps",
+        "lost-settings",
+        meaning="`restore` would replace apps, or settings of the masters, that the backup lacks or has in a different "
+        "version.",
+        advice="Back up the cluster first, then `mesosctl restore FILE --accept ID`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "lost-volumes",
+        meaning="`restore` or `recover quorum` would release volumes that the agents have and the older state lacks, "
+        "or an agent is not responding.",
+        advice="Copy the data that you need, with `volume export` or `backup --volumes`. Then `--accept lost-volumes`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "no-spare-voter",
+        meaning="`upgrade`: so many ZooKeeper servers or masters cannot be reached that restarting another would cost "
+        "the quorum.",
+        advice="Bring them back, or `replace` or `remove` them with `--force`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "no-room",
+        meaning="`patch`, `reboot`: tasks of an agent would fit on no other agent while it reboots.",
+        advice="Add an agent, or scale those apps down. If you accept it, the tasks are down until the host is back.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "server-down",
+        meaning="`patch`, `reboot`: a server is not working, so the reboot of another one could cost the quorum.",
+        advice="Repair it first; `mesosctl doctor` says how.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "updates-unknown",
+        meaning="`patch`: a package source of a host cannot be read, so updates may be missed.",
+        advice="Repair the source or the proxy. If you accept it, the updates of the other sources are installed.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "last-server",
+        meaning="`reset --data --limit`: all ZooKeeper servers are selected, but agents that have tasks or volumes are "
+        "not.",
+        advice="Reset the whole cluster, or `replace` the server.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "no-quorum",
+        meaning="`start-cluster`, `remove`, `replace`: most of the ZooKeeper servers that would stay cannot be "
+        "reached.",
+        advice="Bring them back. If they are permanently lost, run [`recover "
+        "quorum`](../recovery.md#most-zookeeper-servers-are-lost).",
+    ),
+)

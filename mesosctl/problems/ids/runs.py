@@ -1,0 +1,62 @@
+"""The ids of failures for which a host leaves a run."""
+
+from mesosctl.problems.ids import IdKind, declare
+
+IDS = (
+    declare(IdKind.FAILURE, "no-space", "read-only", meaning="A file system is full, or mounted read-only."),
+    declare(
+        IdKind.FAILURE,
+        "package-download",
+        meaning="The host cannot reach its package sources. `mesosctl proxy test` checks its proxy.",
+    ),
+    declare(IdKind.FAILURE, "package-unknown", meaning="The host's package sources do not contain a package."),
+    declare(IdKind.FAILURE, "package-removal", meaning="Installing a package would have removed others."),
+    declare(
+        IdKind.FAILURE,
+        "package-lock",
+        meaning="Another package manager was still running when `--step-timeout` expired.",
+    ),
+    declare(IdKind.FAILURE, "login-lost", meaning="New SSH logins have failed since packages were changed."),
+    declare(
+        IdKind.FAILURE,
+        "file-rejected",
+        meaning="A tool such as apt, sudo or systemd rejected a new file, so the old one was kept.",
+    ),
+    declare(IdKind.FAILURE, "keeps-ending", meaning="A service keeps exiting. The message quotes its log."),
+    declare(
+        IdKind.FAILURE, "not-installed", meaning="The service has not been installed yet. Run `mesosctl bootstrap`."
+    ),
+    declare(IdKind.FAILURE, "no-master", meaning="The service needs a leading master, and there is none."),
+    declare(
+        IdKind.FAILURE,
+        "quorum",
+        "restart-unsafe",
+        meaning="A service was not restarted, because that would have cost the quorum or was otherwise unsafe. Its new "
+        "files take effect at the next restart.",
+    ),
+    declare(
+        IdKind.FAILURE,
+        "held-back",
+        meaning="The host was left unchanged, because the same change failed on another host.",
+    ),
+    declare(IdKind.FAILURE, "upgrade", meaning="The canary did not work with the new version."),
+    declare(
+        IdKind.FAILURE,
+        "locked",
+        "lock-lost",
+        meaning="Another run holds the host's lock; or this run lost its lock to `mesosctl unlock`, a timeout or a "
+        "reboot.",
+    ),
+    declare(
+        IdKind.FAILURE,
+        "unknown-format",
+        meaning="A newer release of mesosctl has changed this host. Install that release.",
+    ),
+    declare(IdKind.FAILURE, "exit-status", meaning="The command of `mesosctl exec` exited with a status other than 0."),
+    declare(IdKind.FAILURE, "interrupted", meaning="The run was interrupted before it had finished with this host."),
+    declare(
+        IdKind.FAILURE,
+        "resource",
+        meaning="A file, package or service could not be changed, for a reason that the message quotes.",
+    ),
+)
