@@ -25,16 +25,28 @@ from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.preconditions import quorum_without
+from mesosctl.operations.upgrade import canary, implicit
+from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
+from mesosctl.operations.upgrade.steps import keep_step, mark_complete
 from mesosctl.operations.volume_data import Meter, unmetered
 from mesosctl.operations.workloads_at_risk import at_stake
 from mesosctl.private_files import state_folder
+from mesosctl.report import Report
 from mesosctl.resources.program import APPLY, PLAN, Mode
 
 AGAIN = "then run this again"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Departure(Plan):
+class Update(Plan):
+    """The plan to apply a changed inventory to the hosts that stay."""
+
+    upgrade: ImplicitUpgrade | None = None
+    """Set if that also gives them another version."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Departure(Update):
     host: Host
     force: bool
     """The host is lost for good, and is not contacted."""
@@ -96,21 +108,22 @@ class Remove(Operation[Departure, Outcome]):
 
 
 @dataclass
-class FinishDeparture(Operation[Plan, Outcome]):
+class FinishDeparture(Operation[Update, Outcome]):
     """Updates the other hosts after an operation has deleted a host from the inventory, and was interrupted."""
 
     action: str
     name: str
     may_shrink = True
 
-    def plan(self, context: Context) -> Plan:
+    def plan(self, context: Context) -> Update:
         plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")
         if plan.report:
             expect(plan.report, AGAIN)
-        return replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
+        plan = replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
+        return Update(**plan.fields(), upgrade=upgrade_of(context, plan.report))
 
-    def apply(self, plan: Plan, context: Context) -> Outcome:
-        update_other_hosts(context, self.name)
+    def apply(self, plan: Update, context: Context) -> Outcome:
+        update_other_hosts(context, self.name, plan.upgrade)
         return Outcome()
 
 
@@ -150,9 +163,17 @@ def departure(
         plan = replace(plan, volumes=volume_moves.plan_giving_up(context, host))
     elif host.has(Role.AGENT):
         volumes = volume_moves.plan_moves(context, host, plan.holdings, successor)
-        plan = replace(plan, volumes=volumes, moves_volumes=volumes.is_known)
-    after.execute(workflow.steps_for(after.limit), PLAN)  # the safety checks may refuse
-    return plan
+        plan = replace(plan, volumes=volumes, moves_volumes=True)
+    dry_run = after.execute(workflow.steps_for(after.limit), PLAN)  # the safety checks may refuse
+    return replace(plan, upgrade=upgrade_of(after, dry_run))
+
+
+def upgrade_of(context: Context, dry_run: Report | None = None) -> ImplicitUpgrade | None:
+    """The change of version that applying the inventory brings along. It has no canary, because hosts change too."""
+    if not implicit.is_possible(context):
+        return None
+    dry_run = dry_run or context.execute(workflow.steps_for(context.limit), PLAN)
+    return implicit.planned(context, dry_run, use_canary=False)
 
 
 def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:
@@ -178,17 +199,18 @@ def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> N
     """Empty the host's agent, undo everything on it, and remove it from the inventory and the other hosts' files."""
     host = plan.host
     if plan.force:
-        abandon(context, host, plan.inventory)
+        abandon(context, plan)
         return
     if host.has(Role.AGENT):
         _empty_agent(context, plan, timeout, meter)
     _leave_ensemble(context, host)
     _undo(context.on(host), host)
-    update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
+    update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name, plan.upgrade)
 
 
-def abandon(context: Context, host: Host, inventory: bytes) -> None:
-    """Go on without a lost host. `inventory` is the text without it."""
+def abandon(context: Context, plan: Departure) -> None:
+    """Go on without a lost host."""
+    host = plan.host
     names = volume_moves.hostnames(context.cluster, host)
     try:
         volume_moves.give_up_volumes(context, host, names)
@@ -196,8 +218,8 @@ def abandon(context: Context, host: Host, inventory: bytes) -> None:
     except MesosctlError:  # Marathon may have run only there
         has_given_up = False
     mark_gone(context, host)
-    after = write_inventory(context, host.name, inventory)
-    update_other_hosts(after, host.name)
+    after = write_inventory(context, host.name, plan.inventory)
+    update_other_hosts(after, host.name, plan.upgrade)
     if not has_given_up:
         give_up_or_warn(after, host, names)
 
@@ -205,14 +227,17 @@ def abandon(context: Context, host: Host, inventory: bytes) -> None:
 def _empty_agent(context: Context, plan: Departure, timeout: float, meter: Meter) -> None:
     """Volumes move before the drain, so that an app whose move fails can start again where it was."""
     host = plan.host
-    if plan.moves_volumes:
+    can_move = plan.moves_volumes and plan.volumes.is_known
+    if can_move:
         volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)
     if plan.moves:
         move_tasks(context, host, plan.moves, timeout)
     else:
         cancel_drain(context, host)
-    if plan.moves_volumes:
+    if can_move:
         volume_moves.move_volumes(context, host, plan.volumes, timeout, meter)  # those that were created meanwhile
+    if plan.moves_volumes:
+        volume_moves.plan_giving_up(context, host).check_against(plan.volumes, host.name, "run this again")
     names = volume_moves.hostnames(context.cluster, host)
     if plan.volumes.is_known:
         volume_moves.give_up_volumes(context, host, names)
@@ -247,9 +272,22 @@ def _undo(context: Context, host: Host) -> None:
         context.events.say(f"{host.name}: {reset.KEY_KEPT}")
 
 
-def update_other_hosts(context: Context, name: str) -> None:
+def apply_inventory(context: Context, upgrade: ImplicitUpgrade | None, *, final: bool = False) -> None:
+    """Take all hosts through all stages. If that upgrades them, they keep the previous version for `rollback`."""
+    steps = workflow.steps_for(context.limit)
+    if upgrade is None:
+        expect(context.execute(steps, APPLY, final=final), AGAIN)
+        return
+    if upgrade.finalizes_earlier:
+        canary.finalize_earlier(context)
+    expect(context.execute([keep_step({}), *steps], APPLY), AGAIN)
+    with context.run(writes=True, final=final) as run:
+        mark_complete(run, implicit=True)
+
+
+def update_other_hosts(context: Context, name: str, upgrade: ImplicitUpgrade | None) -> None:
     """Apply an inventory that no longer has this host."""
-    expect(context.execute(workflow.steps_for(context.limit), APPLY, final=True), AGAIN)
+    apply_inventory(context, upgrade, final=True)
     departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 

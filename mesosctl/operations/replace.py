@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inventory import edit
 from mesosctl.inventory.initial import targets
 from mesosctl.model import Cluster, Host, Role, learned
+from mesosctl.model.known_hosts import known_name
 from mesosctl.operations import remove, volume_moves, workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
-from mesosctl.operations.context import Context, expect
+from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import quorum_without
-from mesosctl.resources.program import APPLY, PLAN
+from mesosctl.resources.program import PLAN
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -55,7 +57,7 @@ class Replace(Operation[Succession, Outcome]):
         if not host_keys:
             joined.survey([], [new])
             joined = joined.settled()
-        joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
+        dry_run = joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
@@ -64,6 +66,7 @@ class Replace(Operation[Succession, Outcome]):
             )
         else:
             departure = self._departure(context, new, text)
+        departure = replace(departure, upgrade=departure.upgrade or remove.upgrade_of(joined, dry_run))
         question = f"Replace {old.name} by {new.name}?"
         return Succession(question=question, new=new, host_keys=host_keys, inventory=text, departure=departure)
 
@@ -80,10 +83,10 @@ class Replace(Operation[Succession, Outcome]):
         if plan.host_keys:
             joined.execute(workflow.steps_for(joined.limit), PLAN)
         if plan.departure.force:
-            remove.abandon(context, old, plan.inventory)
+            remove.abandon(context, plan.departure)
             return Outcome()
         joined = remove.write_inventory(context, old.name, plan.inventory)
-        expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
+        remove.apply_inventory(joined, plan.departure.upgrade)
         departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)
@@ -137,6 +140,20 @@ def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
         if finding.problem:
             raise finding.problem
         if finding.state is State.CHANGED:
-            fix = "if that is expected, remove the old key from known_hosts"
-            raise MesosctlError("its SSH host key has changed", where=finding.host, fix=fix)
+            raise _changed_key(cluster, finding)
     return [finding for finding in findings if finding.state is State.UNKNOWN]
+
+
+def _changed_key(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
+    """`hosts trust --replace` would not help, because the inventory does not have the host yet."""
+    assert finding.key
+    what = f"its SSH host key has changed, or is revoked: it presents {finding.key.fingerprint}"
+    if finding.pinned or not finding.stored:
+        return MesosctlError(what, where=finding.host, fix=f"check that key, and host_keys in {cluster.path.name}")
+    known = finding.stored[0]
+    forget = shlex.join(["ssh-keygen", "-R", known_name(finding.address, finding.port), "-f", known.file])
+    return MesosctlError(
+        f"its SSH host key has changed: it presents {finding.key.fingerprint}, but {known.source} has another",
+        where=finding.host,
+        fix=f"if the host was reinstalled, compare that fingerprint and forget the old key: {forget}",
+    )

@@ -28,6 +28,12 @@ class HostKey:
     blob: bytes
     source: str
     """The key's source, for messages: `/root/.ssh/known_hosts line 3`."""
+
+    @property
+    def file(self) -> str:
+        """The known_hosts file that has it; "" for another source."""
+        return self.source.rpartition(" line ")[0]
+
     certificate: bytes = b""
     """The certificate in which a server presented the key."""
 

@@ -11,6 +11,7 @@ import click
 from mesosctl.cli import outcome
 from mesosctl.cli.common import dry_run_option, run_options_without, yes_option
 from mesosctl.cli.connection import connection_options
+from mesosctl.cli.output import versions
 from mesosctl.cli.output.tasks_and_volumes import holdings_document, task_lines
 from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
 from mesosctl.cli.session import Session, exit_code
@@ -19,7 +20,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.operations.agent_logins import Revoked, revoked_with
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.drain import TIMEOUT
-from mesosctl.operations.remove import Departure, FinishDeparture
+from mesosctl.operations.remove import Departure, FinishDeparture, Update
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 
@@ -117,6 +118,19 @@ def show_departure(plan: Departure, session: Session) -> None:
     _show_revocation(name, revoked_with(session.cluster, host))
     lost = ", and its address added to lost_hosts, so that the other hosts ignore it" if plan.force else ""
     click.echo(f"  {session.cluster.path.name}: {name} will be deleted{lost}")
+    _show_upgrade(plan, session)
+
+
+def _show_upgrade(plan: Update, session: Session) -> None:
+    if not (upgrade := plan.upgrade):
+        return
+    say = session.warn if session.options.for_programs else session.say  # the document has no versions
+    say("\nThis also changes the version of the cluster. The previous one will be kept for `mesosctl rollback`.")
+    for line in versions.forward(session.cluster, upgrade.dry_run, upgrade.before, {}):
+        say(line)
+    if upgrade.finalizes_earlier:
+        say(versions.FINALIZES_EARLIER)
+    say("Services will restart one at a time, without a canary. To have one, first run: mesosctl upgrade")
 
 
 def _show_workloads(plan: Departure) -> None:
@@ -167,7 +181,12 @@ def _revoked_items(revoked: Revoked) -> str:
 def finish_departure(session: Session, name: str, action: str, *, yes: bool, dry_run: bool) -> ExitCode:
     outcome.note(cluster=session.cluster.name, host=name)
     click.echo(f"{name} has already left the inventory; this will update the other hosts.")
-    done = session.perform(FinishDeparture(action, name), yes=yes, dry_run=dry_run)
+
+    def show(plan: Update) -> None:
+        session.show_changes(plan, diffs=dry_run)
+        _show_upgrade(plan, session)
+
+    done = session.perform(FinishDeparture(action, name), yes=yes, dry_run=dry_run, show=show)
     if dry_run and done.report:
         return exit_code(done.report)
     vault = session.cluster.vault

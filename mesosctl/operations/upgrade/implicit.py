@@ -32,6 +32,7 @@ SHARED_FLAGS = ("port", "ip", "quorum", "authenticate_agents", "authenticate_htt
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImplicitUpgrade:
+    dry_run: Report
     before: Mapping[str, HostStatus]
     canaries: Sequence[Host]
     why_no_canary: str
@@ -73,6 +74,7 @@ def planned(context: Context, dry_run: Report, *, use_canary: bool) -> ImplicitU
         former = upgrade.former(run)
     why_not = _why_no_canary(context, pending) if use_canary else "--no-canary is given"
     return ImplicitUpgrade(
+        dry_run=dry_run,
         before=before,
         canaries=[] if why_not else upgrade.canaries(due, before),
         why_no_canary=why_not,
