@@ -126,7 +126,7 @@ class Residents:
         self._step(instance, "finish", {})
 
     def cancel(self, instance: str) -> None:
-        """Stay on the old volumes. Marathon refuses once a task has started on the copy."""
+        """Stay on the old volumes. Marathon refuses once a process may have started on the copy."""
         self._step(instance, "cancel", {})
 
     def give_up(self, instance: str, host: str) -> None:
@@ -137,12 +137,12 @@ class Residents:
     # Waiting.
 
     def wait_ready(self, instance: str) -> Resident:
-        """Wait until the instance is healthy, or suspended."""
+        """Wait until the instance is healthy or suspended, or has failed to launch on a copy."""
         ready_since: dict[int, float] = {}
 
         def is_proven(resident: Resident) -> bool:
             if not resident.ready:
-                return resident.suspended and resident.stopped
+                return (resident.suspended and resident.stopped) or bool(resident.launch_error)
             since = ready_since.setdefault(resident.incarnation, time.monotonic())
             return resident.has_health_checks or time.monotonic() - since >= UNCHECKED_SECONDS
 
@@ -157,7 +157,7 @@ class Residents:
         def resident_if_it_holds() -> Resident | None:
             nonlocal app
             renew()
-            resident = self._get(instance)
+            resident = self.get(instance)
             app = resident.app
             return resident if holds(resident) else None
 
@@ -166,7 +166,7 @@ class Residents:
         what = f"an instance of {app} is not {state} after {self._timeout:g} s"
         raise ResidentTimeout(what, fix=f"`mesosctl app show {app}` says why")
 
-    def _get(self, instance: str) -> Resident:
+    def get(self, instance: str) -> Resident:
         residents = self._despite_elections(self.list)
         resident = next((resident for resident in residents if resident.id == instance), None)
         if resident is None:

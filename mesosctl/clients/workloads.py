@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from mesosctl.clients.answers import ShownSpec, Spec
@@ -35,6 +35,16 @@ class Replica:
 
 
 @dataclass(frozen=True, slots=True)
+class Image:
+    """A Docker image that an instance needs."""
+
+    name: str
+    is_always_pulled: bool = False
+    may_have_login: bool = False
+    """Whether its task may bring a login for the registry: as a secret, or among the files that it fetches."""
+
+
+@dataclass(frozen=True, slots=True)
 class Workload:
     """An app or a pod."""
 
@@ -52,6 +62,7 @@ class Workload:
     """The definition of a pod, which can only be changed as a whole."""
     volume_sizes: tuple[float, ...] = ()
     """Of the persistent volumes of one instance, in MB."""
+    images: tuple[Image, ...] = ()
 
     @property
     def is_resident(self) -> bool:
@@ -146,6 +157,7 @@ def _app(app: Spec, status: AppAnswer, actions: tuple[str, ...]) -> Workload:
         pinned=pinned,
         actions=actions,
         volume_sizes=_volume_sizes(volumes),
+        images=tuple(_app_images(app)),
     )
 
 
@@ -168,7 +180,21 @@ def _pod(pod: Spec, status: PodAnswer, actions: tuple[str, ...]) -> Workload:
         actions=actions,
         pod=pod,
         volume_sizes=volume_sizes,
+        images=tuple(_pod_images(pod)),
     )
+
+
+def _app_images(app: Spec) -> Iterator[Image]:
+    if docker := (app.get("container") or {}).get("docker"):
+        login = docker.get("pullConfig") or docker.get("credential") or app.get("fetch") or app.get("uris")
+        yield Image(docker["image"], is_always_pulled=bool(docker.get("forcePullImage")), may_have_login=bool(login))
+
+
+def _pod_images(pod: Spec) -> Iterator[Image]:
+    for container in pod["containers"]:
+        if image := container.get("image"):
+            login = image.get("pullConfig") or container.get("artifacts")
+            yield Image(image["id"], is_always_pulled=bool(image.get("forcePull")), may_have_login=bool(login))
 
 
 def _volume_sizes(volumes: Sequence[Spec]) -> tuple[float, ...]:

@@ -12,10 +12,10 @@ from contextlib import contextmanager, suppress
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent, is_of
 from mesosctl.clients.residents import Residents, ResidentsUnsupported, ResidentTimeout
-from mesosctl.clients.trash import Holdings
+from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.marathon_model.answers.residents import MoveStage, Resident
+from mesosctl.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.apps import volume_plan
 from mesosctl.operations.apps.drain_plan import successor_of
@@ -23,17 +23,18 @@ from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_o
 from mesosctl.operations.context import Context
 from mesosctl.operations.drain import draining
 from mesosctl.operations.volume_data import Meter, await_volume, copy_volume, unmetered
+from mesosctl.operations.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.text import printable
 
 HOLD_REASON = "the move of its volume"
+ANY_AGENT = ""
 PREFERRED_SECONDS = 10.0
 """How long the agent of the plan may take to reserve, before any other may."""
 RESERVE_SECONDS = 60.0
-OR_DELETE = "To delete the volumes instead, save them with `mesosctl volume export APP FILE`, and add --delete-volumes"
-
-
-class NoRoomForVolume(MesosctlError):
-    """No agent has reserved room for an instance."""
+ALTERNATIVES = 2
+"""How many more agents are tried by name if that of the plan does not reserve, or lacks space or an image."""
+OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
 
 
 def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
@@ -54,7 +55,11 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
         with context.apis() as apis:
             residents, agents = Residents(apis.marathon).list(), apis.master().agents()
     except ResidentsUnsupported:
-        return volume_plan.without_support(workloads, names, "this Marathon cannot move volumes")
+        reason = "this Marathon cannot move volumes"
+        plan = volume_plan.without_support(workloads, names, reason)
+        if plan.losses and context.cluster.distribution == "bundled":
+            raise _cannot_move(host, reason, "mesosctl upgrade") from None
+        return plan
     except MesosctlError as error:
         if volumes:
             raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
@@ -68,8 +73,18 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
     if successor and own and not preferred:
         destinations.append(successor_of(own, successor))
-    planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor)
-    return planner.plan({volume.id for volume in volumes})
+    absent = [
+        agent_flags(context.cluster, other)["hostname"]
+        for other in context.cluster.with_role(Role.AGENT)
+        if other.name != host.name and not any(is_of(agent, other) for agent in destinations)
+    ]
+    planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
+    plan = planner.plan({volume.id for volume in volumes})
+    if plan.hindrances:
+        reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
+        fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
+        raise _cannot_move(host, "\n    ".join(map(printable, reasons)), "; ".join(map(printable, fixes)))
+    return plan
 
 
 def plan_giving_up(context: Context, host: Host) -> VolumePlan:
@@ -134,17 +149,17 @@ class _Mover:
         self._residents = Residents(apis.marathon, timeout)
 
     def run(self, plan: VolumePlan) -> None:
-        """An instance for which there is no room does not keep the others from moving."""
+        """An instance that no agent can take does not keep the others from moving."""
         given_up = {loss.instance for loss in plan.losses}
-        preferred = {move.instance: move.to for move in plan.moves}
+        preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
         leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
         unplaced = []
         # An interrupted move comes first, so that an app never lacks two instances.
         for resident in sorted(leaving, key=lambda resident: resident.move is None):
             if resident.id not in given_up:
                 try:
-                    self._move(resident, preferred.get(resident.id, ""))
-                except NoRoomForVolume as error:
+                    self._move(resident, preferred.get(resident.id, ()))
+                except UnfitTarget as error:
                     unplaced.append(error)
         if unplaced:
             raise unplaced[0]
@@ -152,16 +167,20 @@ class _Mover:
     def _is_here(self, resident: Resident) -> bool:
         return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
 
-    def _move(self, resident: Resident, preferred: str) -> None:
+    def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
         self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
+        is_valid_here = is_on(resident.site, self._hostnames)
         if resident.move is MoveStage.SWITCHED:
+            if is_valid_here and self._return_to_original(resident):
+                self._context.events.say(f"{resident.app}: returned to its original volume")
+                return
             self._finish(resident)
-        elif resident.spare and not self._can_fill(resident):
+        elif resident.spare and not self._can_fill(resident.spare):
             self._residents.cancel(resident.id)
-        if not is_on(resident.site, self._hostnames):
+        if not is_valid_here:
             return
         with self._cancelled_on_failure(resident):
-            self._reserve(resident, preferred)
+            self._find_target(resident, preferred)
             with self._residents.leased(resident.id, HOLD_REASON) as stopped:
                 self._copy(stopped)
                 self._residents.switch(stopped)
@@ -177,24 +196,54 @@ class _Mover:
                 Residents(self._apis.marathon, patience=0).cancel(resident.id)
             raise
 
-    def _reserve(self, resident: Resident, preferred: str) -> None:
-        """The app keeps running meanwhile."""
-        attempts = [(preferred, PREFERRED_SECONDS), ("", RESERVE_SECONDS)] if preferred else [("", RESERVE_SECONDS)]
-        for hostname, seconds in attempts:
-            self._residents.move(resident.id, hostname)
-            with suppress(ResidentTimeout):
-                Residents(self._apis.marathon, min(seconds, self._timeout)).wait(resident.id, _has_spare, "placed")
-                return
-        raise NoRoomForVolume(
-            f"no other agent has room for {resident.app}, which stays on {self._host.name} with its volumes",
-            fix=f"it needs its CPUs, memory, ports and kind of disk. Make room, then run this again.\n  {OR_DELETE}",
-        )
+    def _find_target(self, resident: Resident, preferred: Sequence[str]) -> None:
+        """Reserve on an agent that has the space and the images. The app keeps running. Raises UnfitTarget."""
+        failures: list[UnfitTarget] = []
+        for hostname in (*preferred, ANY_AGENT):
+            if hostname == ANY_AGENT and failures:
+                break  # Marathon might choose one of those again
+            if reserved := self._reserve(resident, hostname):
+                try:
+                    self._prepare(reserved)
+                except UnfitTarget as failure:
+                    failures.append(failure)
+                    self._residents.cancel(resident.id)
+                else:
+                    return
+        reasons = [failure.what for failure in failures] or [f"no other agent has room for {resident.app}"]
+        fix = failures[0].fix if failures else "it needs its CPUs, memory, ports and kind of disk. Make room"
+        head = f"{resident.app} was not stopped, and stays on {self._host.name} with its volumes:"
+        raise UnfitTarget("\n    ".join([head, *reasons]), fix=f"{fix}; then run this again")
+
+    def _reserve(self, resident: Resident, hostname: str) -> Resident | None:
+        """The instance with its spare site; None if no agent has reserved one in time."""
+        seconds = min(RESERVE_SECONDS if hostname == ANY_AGENT else PREFERRED_SECONDS, self._timeout)
+        self._residents.move(resident.id, hostname)
+        with suppress(ResidentTimeout):
+            return Residents(self._apis.marathon, seconds).wait(resident.id, _has_spare, "placed")
+        return None
+
+    def _prepare(self, reserved: Resident) -> None:
+        destination = self._destination_of(reserved)
+        assert reserved.spare
+        if not (sources := self._reported(reserved.site)):
+            what = f"the agent does not report the volumes of {reserved.app}"
+            raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
+        workload = _resident_workloads(self._context, self._host).get(reserved.app)
+        # Images come first, because they may take space on the same disk.
+        for image in workload.images if workload and not reserved.suspended else ():
+            self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
+            provide_image(self._context, destination, reserved.app, image)
+        copies = [
+            (sources[volume.path], await_volume(self._context, volume.id, destination.name))
+            for volume in reserved.spare.volumes
+        ]
+        require_space(self._context, copies)
 
     def _copy(self, stopped: Resident) -> None:
+        destination = self._destination_of(stopped)
         assert stopped.site
-        if not stopped.spare or not (destination := self._destination(stopped.spare.host)):
-            fix = "add that agent to the inventory, or bring it back; then run this again"
-            raise MesosctlError(f"{stopped.app} was placed on an agent that cannot be filled", fix=fix)
+        assert stopped.spare
         targets = {volume.path: volume.id for volume in stopped.spare.volumes}
         for volume in stopped.site.volumes:
             self._context.events.say(f"{stopped.app}: stopped; copying volume {volume.path} to {destination.name}")
@@ -205,28 +254,65 @@ class _Mover:
                 copy_volume(self._context, source, target, on_progress)
 
     def _finish(self, resident: Resident) -> None:
+        """Release the original once the copy has proved itself. Otherwise return to it, or else keep both."""
         try:
             moved = self._residents.wait_ready(resident.id)
         except ResidentTimeout:
-            raise MesosctlError(
-                f"{resident.app} is not healthy on the copy of its volume after {self._timeout:g} s. The copy is now "
-                "the valid one; the original has been kept",
-                fix=f"`mesosctl app show {resident.app}` says why. Repair the app, or scale it to 0 to do without this "
-                "proof; then run this again",
-            ) from None
+            raise self._failed_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
         assert moved.site
+        if moved.launch_error and not moved.suspended:
+            raise self._failed_on_copy(resident, printable(moved.launch_error))
+        # Marathon learns only after a minute that a host has lost its power.
+        if not self._reported(moved.site):
+            raise self._failed_on_copy(resident, f"the agent of {moved.site.host} does not report that copy")
         self._residents.finish(resident.id)
         state = "suspended" if moved.suspended else "running"
         self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
 
-    def _can_fill(self, resident: Resident) -> bool:
-        """Whether the spare site of an earlier run is still of use."""
-        assert resident.spare
-        destination = self._destination(resident.spare.host)
-        if destination is None or destination.name == self._host.name:
+    def _failed_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
+        """Return to the original if that loses nothing. The error says which of the two is valid."""
+        if self._return_to_original(resident):
+            what = f"{resident.app} did not start on the copy of its volume, and has returned to the original: {reason}"
+            return MesosctlError(what, fix="correct that, then run this again")
+        return MesosctlError(
+            f"{resident.app} does not work on the copy of its volume: {reason}. The copy is now the valid one; the "
+            "original has been kept",
+            fix=f"`mesosctl app show {resident.app}` says why. Repair the app, or scale it to 0 to do without this "
+            "proof; then run this again",
+        )
+
+    def _return_to_original(self, resident: Resident) -> bool:
+        """Whether the instance has returned. That releases the copy, so the original must still be there."""
+        current = self._residents.get(resident.id)
+        if not current.awaits_first_start or not self._reported(current.spare):
             return False
-        present = {volume.id for agent in self._apis.trash().holdings([destination]) for volume in agent.volumes}
-        return all(volume.id in present for volume in resident.spare.volumes)
+        if not current.stopped and not self._reported(current.site):
+            return False  # nobody can tell whether its task has started
+        with self._residents.leased(resident.id, HOLD_REASON) as stopped:  # ends a launch that is under way
+            if stopped.awaits_first_start:
+                self._residents.cancel(resident.id)
+        return stopped.awaits_first_start
+
+    def _can_fill(self, spare: VolumeSite) -> bool:
+        """Whether the spare site of an earlier run is still of use."""
+        return not is_on(spare, self._hostnames) and bool(self._destination(spare.host) and self._reported(spare))
+
+    def _reported(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
+        """The volumes of a site by path, as its agent reports them now; empty unless it reports them all."""
+        cluster = self._context.cluster
+        hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, hostnames(cluster, host))]
+        if site is None or not hosts:
+            return {}
+        present = {volume.id: volume for agent in self._apis.trash().holdings(hosts) for volume in agent.volumes}
+        if any(volume.id not in present for volume in site.volumes):
+            return {}
+        return {volume.path: present[volume.id] for volume in site.volumes}
+
+    def _destination_of(self, resident: Resident) -> Host:
+        if resident.spare and (destination := self._destination(resident.spare.host)):
+            return destination
+        fix = "add that agent to the inventory, or bring it back; then run this again"
+        raise MesosctlError(f"{resident.app} was placed on an agent that cannot be filled", fix=fix)
 
     def _destination(self, hostname: str) -> Host | None:
         agents = (agent for agent in self._apis.master().agents() if agent.hostname == hostname and is_usable(agent))
@@ -251,5 +337,5 @@ def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
 
 
 def _cannot_move(host: Host, reason: str, remedy: str) -> RefusedError:
-    what = f"refused, nothing was deleted. The volumes of {host.name} cannot be moved now: {reason}"
+    what = f"refused, nothing was deleted. The volumes of {host.name} cannot be moved now:\n    {reason}"
     return RefusedError(what, fix=f"{remedy}; then run this again.\n  {OR_DELETE}")

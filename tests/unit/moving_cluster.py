@@ -21,14 +21,16 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.volumes import app_of_volume
 from mesosctl.clients.workloads import LOCAL_VOLUMES, Workload
+from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model import parse_pod, put
 from mesosctl.operations import volume_moves
 from mesosctl.operations.apps.drain import Drain
+from mesosctl.operations.volume_target import UnfitTarget
 from mesosctl.runtime.marathon.api import residents as routes
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
-from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from tests.unit.marathon.test_marathon_holds import next_leader
 from tests.unit.marathon.test_marathon_residency import FRAMEWORK, Site
 
@@ -69,6 +71,10 @@ class MovingCluster:
         self.tasks: dict[str, RunningTask] = {}
         self.wiped: list[str] = []
         self.is_healthy = True
+        self.unlaunchable: set[str] = set()
+        """The agents on which no container starts."""
+        self.full: set[str] = set()
+        self.down: set[str] = set()
         self.steps = 0
         self.fault: tuple[int, Fault] | None = None
         self.is_killed = False
@@ -87,6 +93,13 @@ class MovingCluster:
     def volumes(self, host):
         reserved = (resource for parts in self.site.reserved.get(host, {}).values() for resource in parts)
         return [resource.disk.persistence.id for resource in reserved if resource.disk and resource.disk.persistence]
+
+    def power_off(self, host, *, is_noticed=True):
+        """Its disk stays. Until the master has noticed, it lists the agent."""
+        self.down.add(host)
+        self.offering = [name for name in self.offering if name != host]
+        if is_noticed:
+            self.agents.pop(host, None)
 
     def elect(self):
         self.site = next_leader(self.site)
@@ -127,6 +140,10 @@ class MovingCluster:
             self.site.status(task_id, healthy=self.is_healthy)
 
     def _start(self, task_id, resources):
+        if self.site.marathon.instance_of(task_id).agent.host in self.unlaunchable:
+            reason = TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED
+            self.site.status(task_id, TaskState.TASK_FAILED, reason=reason, message="Failed to pull image")
+            return
         instance = self.site.marathon.instance_of(task_id).id
         assert all(task.instance != instance for task in self.tasks.values()), "two copies run together"
         volumes = [part.disk.persistence.id for part in resources if part.disk and part.disk.persistence]
@@ -183,7 +200,17 @@ class MovingCluster:
         raise AssertionError("the route waits for something")
 
     def _holdings(self, hosts, measure=False):
-        return [Holdings(host.name, volumes=tuple(self._stored(host.name))) for host in hosts]
+        return [
+            Holdings(host.name, error=MesosctlError("no route to host"))
+            if host.name in self.down
+            else Holdings(host.name, volumes=tuple(self._stored(host.name)))
+            for host in hosts
+        ]
+
+    def _require_space(self, context, copies):
+        for _, target in copies:
+            if target.host in self.full:
+                raise UnfitTarget(f"{target.host} is full", fix="free some space")
 
     def _stored(self, host):
         for id in self.volumes(host):
@@ -193,6 +220,8 @@ class MovingCluster:
 
     def _await_volume(self, context, id, host):
         self._step()
+        if host in self.down:
+            raise MesosctlError("no route to host")
         (volume,) = [volume for volume in self._stored(host) if volume.id == id]
         assert not volume.used_by
         return volume
@@ -236,6 +265,7 @@ class MovingCluster:
         monkeypatch.setattr(client, "time", clock)
         monkeypatch.setattr(polling, "time", clock)
         monkeypatch.setattr(volume_moves, "await_volume", self._await_volume)
+        monkeypatch.setattr(volume_moves, "require_space", self._require_space)
         monkeypatch.setattr(volume_moves, "copy_volume", lambda *arguments: self.copy(*arguments))
         monkeypatch.setattr(ClusterApis, "marathon", self.marathon)
         monkeypatch.setattr(ClusterApis, "master", lambda apis: self.master)

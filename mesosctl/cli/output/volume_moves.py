@@ -39,6 +39,7 @@ def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
     elif move.is_copied:
         yield "    the original will be deleted once the instance is healthy there"
     else:
+        yield "    free space and images will be checked there first"
         yield "    its instance will be stopped during the copy; the original will be deleted once it is healthy there"
 
 
@@ -47,7 +48,7 @@ def _loss_line(host: str, loss: VolumeLoss) -> str:
     if loss.cause is LossCause.PINNED:
         result = "The app will not start until an agent meets them. Change them first, and the volume can move"
     elif loss.cause is LossCause.NO_ROOM:
-        result = "The app will start with an empty one once an agent has room. Make room first, and the volume can move"
+        result = "The app will start with an empty one once an agent suits it. Add one first, and the volume can move"
     else:
         result = "The app will start with an empty one"
     return f"  {printable(loss.app)}: its volume on {host} {click.style(printable(fate), fg='red')}\n    {result}"

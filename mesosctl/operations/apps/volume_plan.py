@@ -1,10 +1,14 @@
-"""The plan for the volumes of an agent that leaves: which instances move to where, and why the others cannot."""
+"""The plan for the volumes of an agent that leaves: which instances move to where, and why the others cannot.
+
+A volume is given up unasked only for a reason that no fault can bring about, and no waiting can end. Whatever else
+keeps it from moving, such as an agent that is down, drained or full, is a hindrance, and the host cannot leave yet.
+"""
 
 from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from mesosctl.clients.master import Agent
@@ -12,14 +16,14 @@ from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
+from mesosctl.text import host_list
 
 
 class LossCause(StrEnum):
     PINNED = "pinned"
     """The app's constraints allow no other agent, so it will not start again either."""
     NO_ROOM = "no-room"
-    MISSING = "missing"
-    """The agent does not have the volumes that Marathon waits for."""
+    """The inventory has no other agent, or none that would be large enough even if it were empty."""
     UNSUPPORTED = "unsupported"
     REQUESTED = "requested"
     """The operator has said that the host is lost, or that its volumes are to be deleted."""
@@ -35,6 +39,8 @@ class VolumeMove:
     """Their persistence ids on the agent that leaves."""
     to: str
     """The hostname of the agent that is tried first."""
+    alternatives: tuple[str, ...] = ()
+    """Those of other agents that have room, the best first."""
     is_suspended: bool = False
     is_copied: bool = False
     """An interrupted run has already switched it to the copy."""
@@ -51,9 +57,19 @@ class VolumeLoss:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class Hindrance:
+    """Why the volumes of an instance cannot move now, although they may later."""
+
+    app: str
+    reason: str
+    fix: str
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class VolumePlan:
     moves: tuple[VolumeMove, ...] = ()
     losses: tuple[VolumeLoss, ...] = ()
+    hindrances: tuple[Hindrance, ...] = ()
     is_known: bool = True
     """False if Marathon could not be asked."""
 
@@ -88,12 +104,17 @@ def is_usable(agent: Agent) -> bool:
     return agent.connected and not agent.deactivated
 
 
+def can_return(resident: Resident) -> bool:
+    """Whether it has switched to a copy, and its original is still up to date."""
+    return resident.awaits_first_start and resident.stopped
+
+
 def giving_up(residents: Sequence[Resident], hostnames: Collection[str]) -> VolumePlan:
     """The plan that moves nothing."""
     losses = (
         VolumeLoss(app=resident.app, instance=resident.id, cause=LossCause.REQUESTED)
         for resident in residents
-        if is_on(resident.site, hostnames)
+        if is_on(resident.site, hostnames) and not can_return(resident)
     )
     return VolumePlan(losses=tuple(losses))
 
@@ -113,6 +134,7 @@ class VolumePlanner:
     """Places instances as Marathon would, as far as the master's totals tell: ports and kinds of disks do not count.
 
     `hostnames` are those of the agent that leaves. Of the other `agents`, the one named `preferred` is filled first.
+    `absent` are the hostnames of the inventory's agents that are not registered.
     """
 
     def __init__(
@@ -122,11 +144,13 @@ class VolumePlanner:
         agents: Sequence[Agent],
         hostnames: Collection[str],
         preferred: str = "",
+        absent: Collection[str] = (),
     ) -> None:
         self._residents = [resident for resident in residents if resident.app in workloads]
         self._workloads = workloads
         self._hostnames = hostnames
         self._preferred = preferred
+        self._absent = [Agent(id="", hostname=name, endpoint="", deactivated=False, state="") for name in absent]
         self._agents = {agent.hostname: agent for agent in agents if agent.hostname not in hostnames}
         self._free = {hostname: dict(agent.free) for hostname, agent in self._agents.items() if is_usable(agent)}
         self._placed: dict[str, list[Agent]] = {}
@@ -137,45 +161,85 @@ class VolumePlanner:
 
     def plan(self, present: Collection[str]) -> VolumePlan:
         """`present` are the persistence ids of the volumes that the agent has."""
-        moves, losses = [], []
+        fates: list[VolumeMove | VolumeLoss | Hindrance] = []
         for resident in self._residents:
             if resident.site and is_on(resident.site, self._hostnames):
-                fate = self._fate(resident, resident.site, present)
-                if isinstance(fate, VolumeMove):
-                    moves.append(fate)
-                else:
-                    losses.append(fate)
+                fates.append(self._fate(resident, resident.site, present))
             elif resident.move is MoveStage.SWITCHED and is_on(resident.spare, self._hostnames):
                 assert resident.site
                 assert resident.spare
-                moves.append(_move(resident, resident.spare, resident.site.host, is_copied=True))
-        return VolumePlan(moves=tuple(moves), losses=tuple(losses))
+                fates.append(_move(resident, resident.spare, resident.site.host, is_copied=True))
+        return VolumePlan(
+            moves=tuple(fate for fate in fates if isinstance(fate, VolumeMove)),
+            losses=tuple(fate for fate in fates if isinstance(fate, VolumeLoss)),
+            hindrances=tuple(fate for fate in fates if isinstance(fate, Hindrance)),
+        )
 
-    def _fate(self, resident: Resident, site: VolumeSite, present: Collection[str]) -> VolumeMove | VolumeLoss:
-        def loss(cause: LossCause, reason: str) -> VolumeLoss:
-            return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
-
+    def _fate(
+        self, resident: Resident, site: VolumeSite, present: Collection[str]
+    ) -> VolumeMove | VolumeLoss | Hindrance:
+        has_usable_spare = resident.move is MoveStage.RESERVED or resident.awaits_first_start
         if any(volume.id not in present for volume in site.volumes):
-            return loss(LossCause.MISSING, "the agent no longer has it")
-        if resident.move is MoveStage.RESERVED and resident.spare and resident.spare.host in self._free:
+            fix = "`mesosctl doctor` says why; its disk may not be mounted"
+            return self._loss(resident) or Hindrance(app=resident.app, reason="the agent does not report it", fix=fix)
+        if has_usable_spare and resident.spare and resident.spare.host in self._free:
             return _move(resident, site, resident.spare.host)
         workload = self._workloads[resident.app]
-        candidates = [self._agents[hostname] for hostname in self._free]
-        if not candidates:
-            return loss(LossCause.NO_ROOM, "no other agent is available")
-        allowed, rules = allowed_agents(workload, candidates, self._placed.get(resident.app, ()))
-        if not allowed:
-            return loss(LossCause.PINNED, f"no other agent meets its constraints: {', '.join(rules)}")
         needs = workload.reserves
-        chosen = min(allowed, key=lambda agent: self._rank(agent.hostname, needs))
-        if short_of := lacking(needs, self._free[chosen.hostname]):
-            return loss(LossCause.NO_ROOM, f"no other agent has enough free {' and '.join(short_of)}")
-        self._take(resident.app, chosen.hostname, needs)
-        return _move(resident, site, chosen.hostname)
+        with_room = [name for name in self._allowed_now(workload) if not lacking(needs, self._free[name])]
+        if not with_room:
+            return self._loss(resident) or self._hindrance(workload)
+        chosen, *alternatives = sorted(with_room, key=self._rank)
+        self._take(resident.app, chosen, needs)
+        return replace(_move(resident, site, chosen), alternatives=tuple(alternatives))
 
-    def _rank(self, hostname: str, needs: Mapping[str, float]) -> tuple[int, bool, float]:
-        free = self._free[hostname]
-        return len(lacking(needs, free)), hostname != self._preferred, -free.get("disk", 0)
+    def _allowed_now(self, workload: Workload) -> list[str]:
+        usable = [self._agents[hostname] for hostname in self._free]
+        allowed, _ = allowed_agents(workload, usable, self._placed.get(workload.id, ()))
+        return [agent.hostname for agent in allowed]
+
+    def _suitable(self, workload: Workload) -> list[Agent]:
+        """The agents that might take an instance if they were up and empty. Of an absent one only the name is known."""
+        registered, _ = allowed_agents(workload, list(self._agents.values()), ())
+        on_hostname = tuple(rule for rule in workload.constraints if rule.fieldName in ("hostname", "@hostname"))
+        absent, _ = allowed_agents(replace(workload, constraints=on_hostname), self._absent, ())
+        return [*(agent for agent in registered if not lacking(workload.reserves, agent.total)), *absent]
+
+    def _loss(self, resident: Resident) -> VolumeLoss | None:
+        """Why it could never move; None if it might."""
+        workload = self._workloads[resident.app]
+        if self._suitable(workload):
+            return None
+        others = [*self._agents.values(), *self._absent]
+        allowed, rules = allowed_agents(workload, others, ())
+        if not others:
+            cause, reason = LossCause.NO_ROOM, "the inventory has no other agent"
+        elif not allowed:
+            cause, reason = LossCause.PINNED, f"no other agent meets its constraints: {', '.join(rules)}"
+        else:
+            short_of = min((lacking(workload.reserves, agent.total) for agent in allowed), key=len)
+            cause, reason = LossCause.NO_ROOM, f"no other agent has enough {' and '.join(short_of)}, even when empty"
+        return VolumeLoss(app=resident.app, instance=resident.id, cause=cause, reason=reason)
+
+    def _hindrance(self, workload: Workload) -> Hindrance:
+        unusable = [agent for agent in self._suitable(workload) if agent.hostname not in self._free]
+        if drained := next((agent.hostname for agent in unusable if agent.deactivated), None):
+            reason, fix = f"{drained}, which could take it, is drained", f"mesosctl undrain {drained}"
+        elif unusable:
+            names = host_list([agent.hostname for agent in unusable], 60)
+            reason = f"no agent that could take it is responding ({names})"
+            fix = f"bring {names} back (`mesosctl doctor` says what is wrong), or add an agent"
+        elif allowed := self._allowed_now(workload):
+            short_of = min((lacking(workload.reserves, self._free[name]) for name in allowed), key=len)
+            reason = f"no other agent has enough free {' and '.join(short_of)}"
+            fix = "make room (`mesosctl nodes` shows what is in use), or add an agent"
+        else:
+            reason = "its constraints allow no further instance on the other agents"
+            fix = "add an agent, or change the constraints"
+        return Hindrance(app=workload.id, reason=reason, fix=fix)
+
+    def _rank(self, hostname: str) -> tuple[bool, float]:
+        return hostname != self._preferred, -self._free[hostname].get("disk", 0)
 
     def _count(self, app: str, site: VolumeSite | None, *, is_idle: bool) -> None:
         """The master counts what is reserved as free while no task uses it."""

@@ -17,7 +17,7 @@ from mesosctl.operations.context import Context, Ledger
 from mesosctl.transport import TransportError
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.marathon.test_marathon_residency import database
-from tests.unit.moving_cluster import Fault, Killed, MovingCluster
+from tests.unit.moving_cluster import ROOM, Fault, Killed, MovingCluster
 from tests.unit.operations.test_runner import cluster, hosts, master, mesosctl  # noqa: F401
 
 INVENTORY = """\
@@ -177,17 +177,72 @@ def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):  # n
     world.deploy(database(), database(id="/pinned", constraints=[["hostname", "IS", "a1"]]))
     world.deploy(database(id="/huge", container=huge))
     for host in ("a2", "a3"):
-        world.deploy(database(id=f"/idle-{host}", container=huge), on=host)
-        world.deploy({"id": f"/idle-{host}", "instances": 0})
+        small = {**ROOM, "disk": 5000}
+        world.agents[host] = dataclasses.replace(world.agents[host], total=small, free=small)
     screen = mesosctl("remove a1 -n", 2).out
     assert "/db: volume data on a1 will move to a2" in screen
     assert "/db: volume data on a1 will be deleted" not in screen
     assert "/pinned: its volume on a1 cannot move, because no other agent meets its constraints: hostname IS" in screen
-    assert "/huge: its volume on a1 cannot move, because no other agent has enough free disk" in screen
+    assert "/huge: its volume on a1 cannot move, because no other agent has enough disk, even when empty" in screen
     assert "mesosctl volume export" in screen
     document = json.loads(mesosctl("replace a1 a4=192.0.2.14 -n -o json", 2).out)
     assert [(move["app"], move["to"]) for move in document["moved_volumes"]] == [("/db", "a4"), ("/huge", "a4")]
     assert [(loss["app"], loss["cause"]) for loss in document["lost_volumes"]] == [("/pinned", "pinned")]
+
+
+@pytest.mark.parametrize(
+    ("state", "reason"),
+    [
+        (None, "no agent that could take it is responding (a2)"),
+        ({"connected": False}, "no agent that could take it is responding (a2)"),
+        ({"deactivated": True}, "mesosctl undrain a2"),
+        ({"free": {**ROOM, "mem": 1}}, "no other agent has enough free memory"),
+    ],
+)
+def test_a_volume_that_cannot_move_now_waits_until_it_can(mesosctl, world, state, reason):  # noqa: F811
+    world.deploy(database(constraints=[["hostname", "LIKE", "a1|a2"]]))
+    instances, target = world.site.marathon.instances(), world.agents.pop("a2")
+    if state:
+        world.agents["a2"] = dataclasses.replace(target, **state)
+    assert reason in mesosctl("remove a1 -y", 4).err
+    world.agents["a2"] = target
+    mesosctl("remove a1 -y")
+    assert_moved(world, instances)
+
+
+def test_idle_reservations_and_siblings_in_the_way_delete_nothing(mesosctl, world):  # noqa: F811
+    huge = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 6000}}]}
+    world.deploy(database(id="/huge", container=huge), database(instances=3, constraints=[["hostname", "UNIQUE"]]))
+    for host in ("a2", "a3"):
+        world.deploy(database(id=f"/idle-{host}", container=huge), on=host)
+        world.deploy({"id": f"/idle-{host}", "instances": 0})
+    refusal = mesosctl("remove a1 -y", 4).err
+    assert "/huge: no other agent has enough free disk" in refusal
+    assert "/db: its constraints allow no further instance" in refusal
+
+
+def test_a_full_disk_is_passed_over_before_anything_stops(world):
+    world.deploy(database())
+    instances, tasks, world.full = world.site.marathon.instances(), set(world.tasks), {"a2", "a3"}
+    with pytest.raises(MesosctlError, match=r"a2 is full\s+a3 is full"):
+        evacuate(cluster())
+    assert set(world.tasks) == tasks
+    world.full = {"a2"}
+    evacuate(cluster())
+    assert_moved(world, instances)
+    assert world.volumes("a3") == list(world.rows)
+
+
+def test_an_instance_that_does_not_launch_on_the_copy_returns(world):
+    world.deploy(database())
+    instances, world.unlaunchable = world.site.marathon.instances(), {"a2"}
+    with pytest.raises(MesosctlError, match="has returned to the original: Failed to pull image"):
+        evacuate(cluster())
+    world.sleep(5)
+    assert [task.volumes for task in world.tasks.values()] == [world.volumes("a1")] == [list(world.rows)]
+    world.unlaunchable = set()
+    evacuate(cluster())
+    assert_moved(world, instances)
 
 
 def test_the_volumes_of_a_drained_agent_move(world):
@@ -220,7 +275,7 @@ def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # n
     assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
 
 
-def test_an_earlier_marathon_loses_the_volume_as_announced_and_does_not_wait(mesosctl, world, monkeypatch):  # noqa: F811
+def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):  # noqa: F811
     def unknown_route(*_):
         raise NotFound("URI not found")
 
@@ -229,5 +284,7 @@ def test_an_earlier_marathon_loses_the_volume_as_announced_and_does_not_wait(mes
     workload = dataclasses.replace(Drain._read(None)["/db"], replicas=replicas)
     monkeypatch.setattr(Drain, "_read", lambda drain: {"/db": workload})
     world.marathon.request = unknown_route
+    assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err
+    Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
     assert "cannot move, because this Marathon cannot move volumes" in mesosctl("remove a1 -y").out
     assert world.wiped == ["db.1"]
