@@ -190,6 +190,10 @@ def root() -> None:
 
     Commands read ./inventory.yaml, or the file in -i or MESOSCTL_INVENTORY.
     """
+    from mesosctl.cli import keyboard
+    from mesosctl.transport.prompts import asking_at
+
+    click.get_current_context().with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
 
 
 def collect_less_garbage() -> None:

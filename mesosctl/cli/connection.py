@@ -52,7 +52,8 @@ def host_session(connection: ClusterConnection, options: RunOptions, *, needs_ss
     """The session of an operation on hosts that reaches the cluster's APIs this way. Raises UsageError."""
     from mesosctl.cli.session import Session
 
-    session = Session(connection.require_inventory().path if needs_ssh else connection.cluster_without_ssh(), options)
+    cluster = connection.require_inventory()
+    session = Session(cluster.path if needs_ssh else cluster, options)
     session.context = replace(session.context, open_apis=connection.apis_factory())
     return session
 

@@ -20,15 +20,16 @@ from mesosctl.engine.run import Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.model import Cluster, Secret
+from mesosctl.model import Cluster, Host, Secret
 from mesosctl.operations import runner
 from mesosctl.operations.base import Operation, P, Plan, R
-from mesosctl.operations.context import Context, Passwords
+from mesosctl.operations.context import Context
 from mesosctl.operations.events import Events
 from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.report import Report, ReportListener, Status
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES
+from mesosctl.transport.prompts import Purpose, current_prompts
 
 if TYPE_CHECKING:
     from mesosctl.inspection.status import ClusterStatus
@@ -53,24 +54,22 @@ class Session(Events):
         self._stages = stages
         self._bundle = bundle
         cluster = load(inventory) if isinstance(inventory, Path) else inventory
-        parse(options.limit, cluster, stages)  # a wrong --limit is reported before a password is typed
-        self.context = self._context_of(cluster, ask_passwords(options))
+        self.context = self._context_of(cluster)
+        ask_passwords(options)
 
     def reload(self) -> None:
         """Read the inventory and the cluster's state again, without repeating warnings or questions."""
-        self.context = self._context_of(load_inventory(self.cluster.path), self.context.passwords)
+        self.context = self._context_of(load_inventory(self.cluster.path))
 
-    def _context_of(self, cluster: Cluster, passwords: Passwords) -> Context:
+    def _context_of(self, cluster: Cluster) -> Context:
         options = self.options
         if self._bundle:
             cluster = replace(cluster, bundle=self._bundle)
-        cluster = passwords.given_to(cluster, parse(options.limit, cluster, self._stages).hosts)
         return Context(
             cluster=cluster,
             limit=parse(options.limit, cluster, self._stages),
             options=Options(parallel=options.parallel, host_timeout=options.timeout, step_timeout=options.step_timeout),
             events=self,
-            passwords=passwords,
         )
 
     @property
@@ -115,8 +114,27 @@ class Session(Events):
 
     def expect_question(self, *, answered: bool, instead: str = "--yes, or --dry-run") -> None:
         """Raise UsageError now, rather than after the plan, if the question could not be asked."""
-        if not answered and (self.options.for_programs or not sys.stdin.isatty()):
+        if answered:
+            return
+        if not sys.stdin.isatty():
             raise UsageError("confirmation needed, but standard input is not a terminal", fix=f"add {instead}")
+        if self.options.for_programs:
+            raise UsageError(
+                f"confirmation needed, but --output {self.options.output} shows no plan", fix=f"add {instead}"
+            )
+
+    def ask_for_logins(self) -> None:
+        """Ask now for whatever the selected hosts need, and nothing later: forked processes cannot share answers."""
+        prompts = current_prompts()
+        if not (prompts.terminal or prompts.typed_ahead):
+            return
+
+        def become_root(host: Host) -> None:
+            run.connection(host).run("true\n", lambda line: None, timeout=self.options.timeout)
+
+        with replace(self.context, action="log in to").run() as run:
+            run.on_hosts("login", run.hosts, become_root)
+        prompts.terminal = None
 
     def apply(
         self,
@@ -196,9 +214,13 @@ def _titles(steps: Sequence[Step]) -> dict[str, str]:
     return {stage.name: stage.title for stage in (PARTS, *(step.stage for step in steps), IMAGES)}
 
 
-def ask_passwords(options: RunOptions) -> Passwords:
-    login = ask_secret("login password") if options.ask_login else None
-    return Passwords(login, ask_secret("sudo password") if options.ask_sudo else None)
+def ask_passwords(options: RunOptions) -> None:
+    """Ask now for the passwords of -k and -K, instead of when a host wants them."""
+    typed = current_prompts().typed_ahead
+    if options.ask_login and Purpose.LOGIN not in typed:
+        typed[Purpose.LOGIN] = ask_secret("login password").reveal()
+    if options.ask_sudo and Purpose.SUDO not in typed:
+        typed[Purpose.SUDO] = ask_secret("sudo password").reveal()
 
 
 def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:

@@ -33,6 +33,8 @@ from mesosctl.transport import TransportError
 
 CUT_OFF = ("interrupted", "timeout", "connection-lost")
 """Causes of a failure after which a program may still work on the host. It releases the lock when it ends."""
+NOT_ROOT = ("sudo-password", "sudo-refused", "no-shell", "wrong-user", "password-expired", "account-expired")
+"""Causes of a failure before the program has started, and so before it could take the lock."""
 
 
 class LocalLock:
@@ -96,7 +98,7 @@ class ClusterLock:
         """The lock for one program, which the body runs. Raises TransportError once any host's lock has been lost."""
         if self._lost_on:
             raise why_not_locked(host.name, f"this run has lost its lock on {self._lost_on}", LOCK_LOST)
-        was_held = host.name in self.held
+        was_held, is_first = host.name in self.held, host.name not in self.hosts
         self.hosts[host.name] = host
         self.held.discard(host.name)
         try:
@@ -104,7 +106,7 @@ class ClusterLock:
         except TransportError as error:
             if error.cause == LOCK_LOST:
                 self._lost_on = host.name
-            if error.cause == LOCK_LOST or isinstance(error, LockedError):
+            if error.cause == LOCK_LOST or isinstance(error, LockedError) or (is_first and error.cause in NOT_ROOT):
                 del self.hosts[host.name]
             elif was_held and not unlock and error.cause not in CUT_OFF:
                 self.held.add(host.name)

@@ -16,7 +16,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
-from mesosctl.model import Cluster, Host, Keys, Secret, learned
+from mesosctl.model import Cluster, Host, Keys, learned
 from mesosctl.operations import workflow
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
@@ -45,30 +45,6 @@ def apis_over_ssh(cluster: Cluster) -> ClusterApis:
     from mesosctl.clients.apis import ClusterApis
 
     return ClusterApis(cluster, via_ssh=True)
-
-
-@dataclass(frozen=True, slots=True)
-class Passwords:
-    """The passwords for SSH and sudo that the operator typed."""
-
-    login: Secret | None = None
-    sudo: Secret | None = None
-
-    def given_to(self, cluster: Cluster, hosts: Sequence[Host]) -> Cluster:
-        """The cluster in which these hosts have the passwords, unless the inventory gives them others."""
-        if not (self.login or self.sudo):
-            return cluster
-        names = {host.name for host in hosts}
-        return replace(cluster, hosts=tuple(self._of(host) if host.name in names else host for host in cluster.hosts))
-
-    def _of(self, host: Host) -> Host:
-        ssh = replace(
-            host.ssh,
-            password=host.ssh.password or self.login,
-            sudo_password=host.ssh.sudo_password or self.sudo,
-            sudo=host.ssh.sudo or (self.sudo is not None and host.ssh.user != "root"),
-        )
-        return replace(host, ssh=ssh)
 
 
 @dataclass(slots=True)
@@ -117,7 +93,6 @@ class Context:
     """Whether somebody will read the plan before it is applied."""
     diff: bool = False
     """Whether reports have diffs."""
-    passwords: Passwords = field(default_factory=Passwords)
     connect: Callable[[Cluster], Transport] = over_ssh
     open_apis: Callable[[Cluster], ClusterApis] = apis_over_ssh
     ledger: Ledger = field(default_factory=Ledger)
@@ -135,7 +110,7 @@ class Context:
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
         cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
-        return self.with_cluster(self.passwords.given_to(cluster, cluster.hosts)).settled()
+        return self.with_cluster(cluster).settled()
 
     def settled(self) -> Context:
         """With what the surveyed hosts add to the inventory; see `mesosctl.tasks.settle`."""

@@ -5,7 +5,7 @@ The steps of a call, `connection = transport.connect(host)` and then `connection
 1. `endpoint`: the inventory's SSH settings, completed by the OpenSSH client configuration (`ssh_config`).
 2. `sockets`: a TCP connection, or the program of a ProxyCommand.
 3. `algorithms` are agreed; `host_keys` checks the server's key. `host_key_scan` asks for keys and stores them.
-4. `login`: private keys, SSH agent, passwords.
+4. `login`: private keys, SSH agent, passwords. `prompted_login` asks for what is missing, through `prompts`.
 5. `session`: one command on the connection; `sudo` makes it root's, and `shell` runs several programs in it.
 
 `ssh` puts these together, and `ssh_errors` explains what went wrong. `http` is separate.

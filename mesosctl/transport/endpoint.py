@@ -57,6 +57,8 @@ class SshEndpoint:
     """The server's name in the user's known_hosts files and in its certificate, if that is not `address`."""
     known_hosts: tuple[Path, ...] = ()
     """Files that the OpenSSH configuration names."""
+    passphrase: Secret | None = None
+    """For the user's default keys."""
 
 
 class Endpoints:
@@ -143,6 +145,7 @@ class Endpoints:
             user=(configured.user or ssh.user) if ssh.user == default.user else ssh.user,
             identities=tuple(SshIdentity(path, ssh.passphrase) for path in keys),
             password=ssh.password,
+            passphrase=ssh.passphrase,
             host_keys=host_keys,
             timeout=ssh.connect_timeout,
             jump=jump,

@@ -11,7 +11,7 @@ import copy
 import os
 import socket
 import threading
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -30,27 +30,43 @@ from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
 from mesosctl.frozen import frozen
+from mesosctl.model import Secret
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity
 from mesosctl.transport.host_keys import parse_key
+from mesosctl.transport.prompts import Purpose, Question, current_prompts
 from mesosctl.transport.session import SshProtocol
 from mesosctl.transport.ssh_config import NO_AGENT
 from mesosctl.transport.ssh_errors import host_refused
 
-UNLOCK = "set ssh.passphrase (env:NAME or file:PATH), or load the key into the SSH agent"
+UNLOCK = "load the key with `ssh-add`, set ssh.passphrase (env:NAME or file:PATH), or run this on a terminal"
+GIVE_PASSWORD = (
+    "to log in with a password, set ssh.password (env:NAME or file:PATH), or type it on a terminal (--ask-password)"
+)
 OTHER_LOGIN = (
-    "correct ssh.user, ssh.key or ssh.password in the inventory; `mesosctl keys push` installs a key. If they are "
-    "right, sshd's log on the host says why: AllowUsers, a shell that does not exist …"
+    "correct ssh.user, ssh.key or ssh.password in the inventory. If they are right, sshd's log on the host says why: "
+    "AllowUsers, a shell that does not exist …"
 )
 OTHER_USER = (
-    "correct ssh.key or ssh.password in the inventory; `mesosctl keys push` installs a key. If the host forbids root "
-    "logins (PermitRootLogin), set ssh.user to another user, and ssh.sudo: true"
+    "correct ssh.key or ssh.password in the inventory. If the host forbids root logins (PermitRootLogin), set ssh.user "
+    "to another user, and ssh.sudo: true"
 )
 
 
 class LockedKey(Exception):
-    """A key file that cannot be decrypted, because its passphrase is missing or wrong."""
+    """A key file that cannot be used."""
+
+
+class EncryptedKey(LockedKey):
+    """A key file whose passphrase is missing or wrong."""
+
+
+class LoginRefused(TransportError):
+    """A server has accepted nothing that was tried. The attributes say what else it might accept."""
+
+    takes_password = False
+    encrypted_keys: Sequence[Path] = ()
 
 
 class SharedAgent(AgentSSH):
@@ -114,21 +130,41 @@ class Keyring:
         self._cluster_key = cluster_key
         self._lock = threading.Lock()
         self._files: dict[Path, PKey | LockedKey | None] = {}
+        self._encrypted: set[Path] = set()
         self._agents: dict[str, SharedAgent | None] = {}
         self._favourite = b""
+        self._prompts = current_prompts()
 
     def load(self, identity: SshIdentity) -> PKey | None:
         """The key in a file, None without a file, or LockedKey if it cannot be decrypted."""
         with self._lock:
             if identity.path not in self._files:
+                typed = self._prompts.accepted(Question(Purpose.PASSPHRASE, identity.path))
                 try:
-                    self._files[identity.path] = _read_key(identity)
+                    self._files[identity.path] = _read_key(identity.path, typed or value_of(identity.passphrase))
                 except LockedKey as error:
                     self._files[identity.path] = error
+                    if isinstance(error, EncryptedKey):
+                        self._encrypted.add(identity.path)
             key = self._files[identity.path]
         if isinstance(key, LockedKey):
             raise key
         return key
+
+    def encrypted(self, endpoint: SshEndpoint) -> list[Path]:
+        """The key files for a server that lacked a passphrase, even if another thread has unlocked them since."""
+        paths = [identity.path for identity in endpoint.identities] or _default_keys()
+        return [path for path in paths if path in self._encrypted]
+
+    def unlock(self, path: Path, passphrase: str) -> bool:
+        """Decrypt a key file. Returns whether the passphrase is right."""
+        with self._lock:
+            if isinstance(self._files[path], LockedKey):
+                try:
+                    self._files[path] = _read_key(path, passphrase)
+                except LockedKey:
+                    return False
+        return True
 
     def candidates(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         """The keys to try, in order, each with its certificates first. Problems with files are added to `problems`."""
@@ -174,10 +210,9 @@ class Keyring:
     def _shared(self, endpoint: SshEndpoint, problems: list[str]) -> Iterator[Candidate]:
         for key in self._agent_keys(endpoint, problems):
             yield Candidate(f"agent key {getattr(key, 'comment', '') or key.get_name()}", key)
-        home = Path("~/.ssh").expanduser()
-        for path in (self._cluster_key, *(home / name for name in DEFAULT_KEYS)):
+        for path in (self._cluster_key, *_default_keys()):
             try:
-                loaded = self.load(SshIdentity(path))
+                loaded = self.load(SshIdentity(path, None if path == self._cluster_key else endpoint.passphrase))
             except LockedKey as error:
                 problems.append(str(error))
                 continue
@@ -232,6 +267,15 @@ class WithoutClusterKey(Keyring):
                 yield candidate
 
 
+def value_of(secret: Secret | None) -> str:
+    """The value of a secret of the inventory, or "" if there is none or this machine lacks it."""
+    return (secret.value or "") if secret else ""
+
+
+def _default_keys() -> list[Path]:
+    return [Path("~/.ssh", name).expanduser() for name in DEFAULT_KEYS]
+
+
 def _certificates(paths: Iterable[Path], problems: list[str]) -> Iterator[Certificate]:
     for path in paths:
         try:
@@ -273,9 +317,7 @@ def _public_key(path: Path) -> bytes | None:
     return key.blob if key else None
 
 
-def _read_key(identity: SshIdentity) -> PKey | None:
-    path = identity.path
-    passphrase = identity.passphrase.reveal() if identity.passphrase else None
+def _read_key(path: Path, passphrase: str) -> PKey | None:
     try:
         return PKey.from_path(path, passphrase.encode() if passphrase else None)  # type: ignore[arg-type]
     except FileNotFoundError:
@@ -283,10 +325,13 @@ def _read_key(identity: SshIdentity) -> PKey | None:
     except OSError as error:
         raise LockedKey(f"key {path} cannot be read ({error.strerror})") from None
     except (PasswordRequiredException, TypeError):
-        raise LockedKey(f"key {path} is encrypted and no passphrase is given") from None
+        if passphrase:  # it is meant for another key, and this one has none
+            return _read_key(path, "")
+        raise EncryptedKey(f"key {path} is encrypted and no passphrase is given") from None
     except (SSHException, ValueError, UnsupportedAlgorithm):
-        reason = "the passphrase is wrong" if passphrase else "it is not a usable private key"
-        raise LockedKey(f"key {path}: {reason}") from None
+        if passphrase:
+            raise EncryptedKey(f"key {path}: the passphrase is wrong") from None
+        raise LockedKey(f"key {path}: it is not a usable private key") from None
 
 
 @dataclass
@@ -295,6 +340,7 @@ class SshLogin:
 
     endpoint: SshEndpoint
     keyring: Keyring
+    typed_password: str = ""
     tried: list[str] = field(default_factory=list)
     problems: list[str] = field(default_factory=list)
 
@@ -329,10 +375,13 @@ class SshLogin:
         return False
 
     def _with_password(self, transport: SshProtocol) -> bool:
-        if self.endpoint.password is None:
+        password = self.typed_password or value_of(self.endpoint.password)
+        if not password:
+            if self.endpoint.password:
+                self.problems.append(f"ssh.password ({self.endpoint.password.reference}) has no value")
             return False
         self.tried.append("password")
-        further_methods = transport.auth_password(self.endpoint.user, self.endpoint.password.reveal())
+        further_methods = transport.auth_password(self.endpoint.user, password)
         return not further_methods
 
     def _refusal(self, transport: SshProtocol) -> TransportError:
@@ -348,15 +397,20 @@ class SshLogin:
             except SSHException:
                 pass
         parts = [f"{self.endpoint.address} port {self.endpoint.port} refused the login of {self.endpoint.user}"]
-        parts.append(f"tried: {', '.join(self.tried)}" if self.tried else "no key or password is configured")
+        parts.append(f"tried: {', '.join(self.tried)}" if self.tried else "there is no usable key or password")
         parts += self.problems
         if allowed:
             parts.append(f"the server allows: {', '.join(allowed)}")
         if hung_up:
             parts.append(f"the server disconnected: {transport.farewell}")
-        locked = any("passphrase" in problem for problem in self.problems) and bool(self.endpoint.identities)
-        message = "; ".join(parts)
-        if locked:
-            return TransportError("passphrase", message, host=self.endpoint.host, fix=UNLOCK)
-        fix = OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN
-        return TransportError("authentication", message, host=self.endpoint.host, fix=fix)
+        takes_password = bool({"password", "keyboard-interactive"} & set(allowed))
+        encrypted = self.keyring.encrypted(self.endpoint) if hung_up or "publickey" in allowed else []
+        fixes = [UNLOCK] if encrypted else []
+        if takes_password and "password" not in self.tried and not self.endpoint.bastion:
+            fixes.append(GIVE_PASSWORD)
+        if self.tried or not fixes:
+            fixes.append(OTHER_USER if self.endpoint.user == "root" else OTHER_LOGIN)
+        cause = "passphrase" if encrypted and self.endpoint.identities else "authentication"
+        refusal = LoginRefused(cause, "; ".join(parts), host=self.endpoint.host, fix="; or ".join(fixes))
+        refusal.takes_password, refusal.encrypted_keys = takes_password, encrypted
+        return refusal

@@ -31,7 +31,9 @@ from mesosctl.transport import Completed, TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint
 from mesosctl.transport.fabric_connection import FabricConfig, FabricConnection
 from mesosctl.transport.host_keys import HostKey, Stored, TrustedKeys, judge
-from mesosctl.transport.login import Keyring, OneKey, SshLogin, WithoutClusterKey
+from mesosctl.transport.login import Keyring, LoginRefused, OneKey, SshLogin, WithoutClusterKey
+from mesosctl.transport.prompted_login import log_in
+from mesosctl.transport.prompts import current_prompts
 from mesosctl.transport.session import (
     CHUNK,
     CommandSession,
@@ -68,6 +70,7 @@ class SshTransport:
         self._lock = threading.Lock()
         self._wires: set[BufferedSocket] = set()
         self._bastions: dict[tuple[Any, ...], Future[FabricConnection]] = {}
+        self.prompts = current_prompts()
         self.interrupted = False
 
     def connect(self, host: Host) -> SshConnection:
@@ -116,9 +119,21 @@ class SshTransport:
         for wire in wires:
             wire.close()
 
-    def _open(self, endpoint: SshEndpoint, judge: HostKeyCheck) -> FabricConnection:
+    def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+        def connect(typed_password: str) -> FabricConnection:
+            # A scan for host keys may pass a bastion that is not trusted yet. That one must not get a password.
+            return self._attempt(endpoint, judge if typed_password else check, typed_password)
+
+        try:
+            return log_in(endpoint, connect, self._keyring, self.prompts, lambda: self.interrupted)
+        except LoginRefused:
+            if self.interrupted:
+                raise TransportError("interrupted", "interrupted while connecting", host=endpoint.host) from None
+            raise
+
+    def _attempt(self, endpoint: SshEndpoint, judge: HostKeyCheck, typed_password: str = "") -> FabricConnection:
         stored = self._trusted.stored(endpoint)
-        options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring)}
+        options: dict[str, Any] = {"auth_strategy": SshLogin(endpoint, self._keyring, typed_password)}
         carried: Carried | None = None
         gateway: FabricConnection | bool = False  # False keeps Fabric from looking for one itself
         if endpoint.jump is not None:
@@ -346,7 +361,7 @@ class SshConnection:
         self.log_out()
         root = Root(self._host, script, on_output)
         self._shell = self._begin(root, time.monotonic() + timeout, is_bulk)
-        root.enter(self._shell)
+        root.enter(self._shell, self._transport.prompts, lambda: self._transport.interrupted)
         return self._shell
 
     @contextmanager
@@ -408,8 +423,10 @@ class OnlyKey(SshTransport):
         super().__init__(cluster)
         self._keyring = OneKey(ClusterState(cluster.state_dir).operator_key, key)
 
-    def connect(self, host: Host) -> SshConnection:
-        return super().connect(replace(host, ssh=replace(host.ssh, password=None)))
+    def _open(self, endpoint: SshEndpoint, check: HostKeyCheck) -> FabricConnection:
+        if endpoint.bastion:
+            return super()._open(endpoint, check)
+        return self._attempt(replace(endpoint, password=None), check)
 
 
 class WithoutOperatorKey(SshTransport):

@@ -16,16 +16,22 @@ import secrets
 import shlex
 import time
 from collections.abc import Callable
+from functools import partial
 
 from mesosctl.model import Host
 from mesosctl.transport import TransportError
-from mesosctl.transport.session import CommandSession, DeadlineExceeded
+from mesosctl.transport.login import value_of
+from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question, Reply
+from mesosctl.transport.session import CommandSession, ConnectionLost, DeadlineExceeded
 from mesosctl.transport.ssh_errors import login_refused
 
 LIMIT = 60.0
 """Seconds that sudo may take to prompt or to answer."""
 KEPT = 4096
 """Bytes kept of what a host prints before there is a shell."""
+NOT_PERMITTED = re.compile(r"not in the sudoers|not allowed to|may not run")
+"""What sudo says after it has accepted the password of a user who lacks the right."""
+GIVE_PASSWORD = "set ssh.sudo_password (env:NAME or file:PATH), type it on a terminal (-K), or allow sudo with NOPASSWD"
 PLAIN = re.compile(r"[\w ./-]*", re.ASCII)
 """A command that every shell parses in the same way."""
 
@@ -71,6 +77,9 @@ class Root:
         """`script` is run by root's sh, and `on_output` gets its output."""
         self._host = host
         self._prompt = f"{secrets.token_hex(8)}-pw"
+        self._answered = 0
+        self._time_left = 0.0
+        """Of the session. The time that the operator takes to type does not count."""
         self._root = Greeting(on_output)
         self._shell = Greeting(self._root.feed)
         """The login shell's marker, which comes before sudo."""
@@ -81,47 +90,81 @@ class Root:
             script = f"{self._shell.command}; exec sudo -S -H -p {self._prompt} -- sh -c {inner}"
         self.command = for_any_shell(script)
 
-    def enter(self, session: CommandSession) -> None:
+    def enter(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
         """Answer sudo, and wait for root's shell. Raises TransportError."""
         if not self._host.ssh.sudo:
             return
-        deadline, session.deadline = session.deadline, min(session.deadline, time.monotonic() + LIMIT)
-        answered = False
-        while not self._root.over:
-            prompts = session.errors.count(self._prompt)
-            if prompts > int(answered):
-                self._answer(session, first=not answered)
-                answered = True
-            try:
-                if session.wait():
-                    continue
-                session.finish()
-            except DeadlineExceeded:
-                if session.deadline == deadline:
-                    raise
-                raise self._refused(session, "sudo did not finish") from None
-            if not self._root.over:
-                raise self._refused(session, "sudo refused")
-        session.deadline = deadline
-        session.forget_errors()
+        self._time_left = session.deadline - time.monotonic()
+        if self._asks(session):
+            self._answer(session, prompts, is_interrupted)
+        if not self._root.over:
+            raise self._refused(session, "sudo refused")
+        session.resume(time.monotonic() + self._time_left)
 
-    def _answer(self, session: CommandSession, *, first: bool) -> None:
-        password = self._host.ssh.sudo_password
-        if password is None:
+    def _asks(self, session: CommandSession, password: str = "") -> bool:
+        """Send the password if there is one, and wait. Returns True at sudo's next prompt, and False once root's shell
+        has started or sudo has ended."""
+        started = time.monotonic()
+        session.deadline = started + min(self._time_left, LIMIT)
+        session.excuse_silence()
+        try:
+            if password:
+                self._answered += 1
+                session.send(password.encode() + b"\n")
+            while not self._root.over:
+                if session.errors.count(self._prompt) > self._answered:
+                    return True
+                if not session.wait():
+                    session.finish()
+                    break
+            return False
+        except DeadlineExceeded:
+            if self._time_left <= LIMIT:
+                raise
+            raise self._refused(session, "sudo did not finish") from None
+        finally:
+            self._time_left -= time.monotonic() - started
+
+    def _accepts(self, session: CommandSession, password: str) -> bool:
+        if self._asks(session, password):
+            return False
+        if self._root.over or NOT_PERMITTED.search(session.errors):
+            return True
+        raise self._refused(session, "sudo refused")
+
+    def _answer(self, session: CommandSession, prompts: Prompts, is_interrupted: IsInterrupted) -> None:
+        """Give sudo its password. It waits while the operator types: PAM counts an abandoned prompt as a failure."""
+        name, ssh = self._host.name, self._host.ssh
+        if password := value_of(ssh.sudo_password):
+            if self._accepts(session, password):
+                return
             raise TransportError(
                 "sudo-password",
-                f"sudo asks for the password of {self._host.ssh.user}, and none is given",
-                host=self._host.name,
-                fix="set ssh.sudo_password (env:NAME or file:PATH), let -K ask for it, or allow sudo with NOPASSWD",
-            )
-        if not first:
-            raise TransportError(
-                "sudo-password",
-                f"sudo rejects the given password ({password})",
-                host=self._host.name,
+                f"sudo rejects the given password ({ssh.sudo_password})",
+                host=name,
                 fix="correct the secret that ssh.sudo_password refers to",
             )
-        session.send(password.reveal().encode() + b"\n")
+        reply = prompts.answer(
+            Question(Purpose.SUDO, (ssh.user, ssh.password)),
+            name,
+            partial(self._accepts, session),
+            prompt=f"Sudo password of {ssh.user}@{name}",
+            is_interrupted=is_interrupted,
+            guess=value_of(ssh.password) or prompts.accepted(Question(Purpose.LOGIN, ssh.user)),
+        )
+        if is_interrupted():
+            raise ConnectionLost("interrupted")
+        match reply:
+            case Reply.ACCEPTED:
+                return
+            case Reply.REJECTED:
+                what = f"sudo rejects the password of {ssh.user}"
+            case Reply.WITHHELD:
+                what = f"the sudo password of {ssh.user} was not tried here, because another host rejected it"
+            case Reply.MISSING:
+                lack = f"{ssh.sudo_password.reference} has no value" if ssh.sudo_password else "none is given"
+                what = f"sudo asks for the password of {ssh.user}, and {lack}"
+        raise TransportError("sudo-password", what, host=name, fix=GIVE_PASSWORD)
 
     def _refused(self, session: CommandSession, what: str) -> TransportError:
         errors = session.errors.replace(self._prompt, "").strip()

@@ -19,11 +19,12 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.model import Host
+from mesosctl.model import Host, Secret
 from mesosctl.resources.program import assemble
 from mesosctl.transport import TransportError
 from mesosctl.transport import session as session_module
-from mesosctl.transport.ssh import SshConnection, SshTransport
+from mesosctl.transport.prompts import asking_at
+from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport
 from tests import processes
 from tests.integration.agent import eventually
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
@@ -102,6 +103,55 @@ def refusal(transport: Open, host: Host, program: str = "true") -> TransportErro
         output(transport(host), host, program)
     assert caught.value.host == host.name
     return caught.value
+
+
+@contextmanager
+def typing(*answers: str) -> Iterator[list[str]]:
+    """An operator who gives exactly these answers. Yields the prompts."""
+    asked: list[str] = []
+
+    def terminal(prompt: str, is_interrupted: object) -> str:
+        asked.append(prompt)
+        return answers[len(asked) - 1]
+
+    with asking_at(terminal):
+        yield asked
+    assert len(asked) == len(answers)
+
+
+class TestTypedSecrets:
+    def test_one_password_serves_all_hosts_and_sudo(self, transport: Open, sshd: Sshd, users: None) -> None:
+        hosts = [sshd.host(f"h{number}", user="mctl-asks", sudo=True) for number in range(3)]
+        assert "--ask-password" in failure(transport(), hosts[0]).fix
+        with typing("typo", "se cret"), ThreadPoolExecutor() as pool:
+            assert list(pool.map(lambda host: output(transport(), host), hosts)) == [["root"]] * 3
+
+    def test_sudo_is_asked_again_after_a_typo(self, transport: Open, sshd: Sshd, key: Path, users: None) -> None:
+        host = sshd.host("h", user="mctl-asks", key=key, sudo=True)
+        with typing("typo", "se cret") as asked:
+            assert output(transport(), host) == output(transport(), host) == ["root"]
+        assert asked[0] == "Sudo password of mctl-asks@h"
+
+    def test_a_typed_password_proves_no_key(self, transport: Open, sshd: Sshd, users: None, tmp_path: Path) -> None:
+        host = sshd.host("h", user="mctl-free")
+        with typing("pw"):
+            output(transport(), host)
+            only_key = OnlyKey(make_cluster(tmp_path / "state", host), make_key(tmp_path / "other"))
+            assert failure(only_key, host).cause == "authentication"
+
+    def test_a_default_key_with_a_passphrase(self, transport: Open, sshd: Sshd, key: Path, tmp_path: Path) -> None:
+        locked = shutil.copy(key, tmp_path / "home/.ssh/id_ed25519")
+        subprocess.run(["ssh-keygen", "-q", "-p", "-a", "1", "-N", "open sesame", "-f", locked], check=True)
+        host = sshd.host("h")
+        assert "`ssh-add`" in failure(transport(), host).fix
+        assert output(transport(), sshd.host("h", passphrase=secret("open sesame"))) == ["root"]
+        with typing("typo", "open sesame"):
+            assert output(transport(), host) == output(transport(), host) == ["root"]
+
+    def test_a_password_without_a_value_matters_only_if_needed(self, transport: Open, sshd: Sshd, key: Path) -> None:
+        unset = Secret("env:UNSET", None)
+        assert output(transport(), sshd.host("h", key=key, password=unset, passphrase=unset)) == ["root"]
+        assert "(env:UNSET) has no value" in failure(transport(), sshd.host("h", password=unset)).what
 
 
 class TestLogin:

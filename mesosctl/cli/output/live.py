@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from typing import TextIO
 
@@ -18,6 +18,7 @@ from rich.spinner import Spinner
 from rich.table import Table
 from rich.text import Text
 
+from mesosctl.cli import keyboard
 from mesosctl.report import HostFailure, Result, Status
 
 PER_SECOND = 6
@@ -90,7 +91,21 @@ def live(board: Board, stream: TextIO) -> Iterator[None]:
     """Draws the board on a terminal while the body runs, then clears it."""
     console = Console(file=stream)
     view = LiveView(board, console)
-    with Live(get_renderable=view.draw, console=console, refresh_per_second=PER_SECOND, transient=True):
+    shown = ExitStack()
+
+    def show() -> None:
+        # A Live that is started again erases as many lines as it had before.
+        table = Live(get_renderable=view.draw, console=console, refresh_per_second=PER_SECOND, transient=True)
+        shown.enter_context(table)
+
+    @contextmanager
+    def hidden() -> Iterator[None]:
+        shown.close()
+        yield
+        show()
+
+    with shown, keyboard.pausing(hidden):
+        show()
         yield
 
 

@@ -73,7 +73,8 @@ def _cluster(name: str, given: Sequence[GivenHost], key_file: Path | None, path:
     loaded = read_bytes(initial(name, given, key_file=key_file).encode(), path, require_secrets=False)
     if loaded.cluster is None:
         raise RefusedError("; ".join(problem.message for problem in loaded.errors))
-    return ask_passwords(options).given_to(loaded.cluster, loaded.cluster.hosts)
+    ask_passwords(options)
+    return loaded.cluster
 
 
 def _survey(cluster: Cluster, options: RunOptions) -> tuple[Mapping[str, Survey], Report]:

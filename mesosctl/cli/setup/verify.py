@@ -98,6 +98,7 @@ def _look(session: Session, role: Role | None, words: str, folders: tuple[Path, 
     """The findings in the inventory's order, the cluster's last; progress is shown on a terminal."""
     from mesosctl.verify.run import Selection, run
 
+    session.ask_for_logins()
     hosts = tuple(session.limit.hosts)
     order = {host.name: index for index, host in enumerate(hosts)}
     findings: list[VerifyResult] = []

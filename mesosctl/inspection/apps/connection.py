@@ -5,7 +5,6 @@ from __future__ import annotations
 import functools
 import os
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -19,7 +18,7 @@ if TYPE_CHECKING:
     from mesosctl.clients.sandbox import Agents
     from mesosctl.clients.state import Instance
     from mesosctl.inspection.apps.logs import TaskLogs
-    from mesosctl.model import Cluster, Host, Secret
+    from mesosctl.model import Cluster
     from mesosctl.transport.http import HttpServer, Login
 
 PASSWORD_VARIABLE = "MESOSCTL_PASSWORD"
@@ -108,10 +107,6 @@ class ClusterConnection(ClusterApis):
         else:
             fix = "this command does not work with the cluster of `mesosctl dev`; for another, pass -i FILE"
         raise UsageError("an inventory is needed", fix=fix)
-
-    def cluster_without_ssh(self) -> Cluster:
-        """The inventory for commands that can do without SSH. Raises UsageError."""
-        return _without_missing_passwords(self.require_inventory())
 
     def apis_factory(self) -> Callable[..., ClusterApis]:
         """Opens the APIs of a cluster with the same address, login and authorities, for operations on hosts."""
@@ -275,19 +270,3 @@ class ClusterConnection(ClusterApis):
             cluster = self._find_dev()
             return cluster.url if cluster else None
         return None
-
-
-def _without_missing_passwords(cluster: Cluster) -> Cluster:
-    """A password that this machine lacks is not tried."""
-
-    def known(secret: Secret | None) -> Secret | None:
-        return secret if secret and secret.value is not None else None
-
-    def usable(host: Host) -> Host:
-        ssh = host.ssh
-        passwords = known(ssh.passphrase), known(ssh.password), known(ssh.sudo_password)
-        return replace(
-            host, ssh=replace(ssh, passphrase=passwords[0], password=passwords[1], sudo_password=passwords[2])
-        )
-
-    return replace(cluster, hosts=tuple(map(usable, cluster.hosts)))

@@ -1,0 +1,82 @@
+"""Repeats a refused login with what the operator types: the passphrases of keys first, then a password.
+
+Each attempt has its own connection, because sshd does not wait long for a login (LoginGraceTime).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import TypeVar
+
+from mesosctl.transport.endpoint import SshEndpoint
+from mesosctl.transport.login import Keyring, LoginRefused
+from mesosctl.transport.prompts import IsInterrupted, Prompts, Purpose, Question, Reply
+
+Opened = TypeVar("Opened")
+
+TYPED_PASSWORD = (
+    "check the user and the password, and run this again. A host with a password of its own needs ssh.password in "
+    "its settings"
+)
+
+
+def log_in(
+    endpoint: SshEndpoint,
+    connect: Callable[[str], Opened],
+    keyring: Keyring,
+    prompts: Prompts,
+    is_interrupted: IsInterrupted,
+) -> Opened:
+    """Open a connection. `connect` makes one attempt, with a typed password or "". Raises TransportError."""
+    login = f"{endpoint.user}@{endpoint.name.rpartition('@')[2]}"
+    question = Question(Purpose.BASTION, login) if endpoint.bastion else Question(Purpose.LOGIN, endpoint.user)
+    has_password = bool(endpoint.password and endpoint.password.value)
+    may_ask = login not in prompts.logged_in
+    opened: list[Opened] = []
+    refusals: list[LoginRefused] = []
+
+    def works(password: str) -> bool:
+        try:
+            opened.append(connect(password))
+        except LoginRefused as refusal:
+            refusals.append(refusal)
+            return False
+        prompts.logged_in.add(login)
+        return True
+
+    def unlocks(key: Path) -> bool:
+        reply = prompts.answer(
+            Question(Purpose.PASSPHRASE, key),
+            str(key),
+            partial(keyring.unlock, key),
+            prompt=f"Passphrase of {key} (Enter skips it)" if may_ask else None,
+            is_interrupted=is_interrupted,
+        )
+        return reply is Reply.ACCEPTED
+
+    known = "" if has_password else prompts.accepted(question, login)
+    if works(known):
+        return opened[0]
+    if known and may_ask:
+        prompts.reject(question, login)
+    if question.purpose not in prompts.typed_ahead or not refusals[0].takes_password:
+        for key in refusals[0].encrypted_keys:
+            if unlocks(key) and works(""):
+                return opened[0]
+    if has_password or not refusals[-1].takes_password or (known and not may_ask):
+        raise refusals[-1]
+
+    prompt = f"Password of {login}" if may_ask else None
+    match prompts.answer(question, login, works, prompt=prompt, is_interrupted=is_interrupted):
+        case Reply.ACCEPTED:
+            return opened[0]
+        case Reply.MISSING:
+            raise refusals[-1]
+        case Reply.REJECTED:
+            what = f"the typed password of {endpoint.user} was rejected"
+        case Reply.WITHHELD:
+            what = f"the typed password of {endpoint.user} was not tried here, because another host rejected it"
+    root = ". sshd refuses root's password unless PermitRootLogin is yes" if endpoint.user == "root" else ""
+    raise LoginRefused("authentication", what, host=endpoint.host, fix=TYPED_PASSWORD + root)
