@@ -122,7 +122,7 @@ def host_list(names: Iterable[str], width: int) -> str:
     names = list(names)
     parts = _runs(names)
     text = ", ".join(parts)
-    if len(text) <= width:
+    if len(text) <= width or len(parts) == 1:
         return text
     kept: list[str] = []
     for part in parts:
@@ -157,7 +157,13 @@ def _runs(names: Sequence[str]) -> list[str]:
             runs[-1] = (runs[-1][0], name, match[1])
         else:
             runs.append((name, name, ""))
-    return [first if first == last else f"{first}-{last}" for first, last, _ in runs]
+    return [first if first == last else _range(first, last) for first, last, _ in runs]
+
+
+def _range(first: str, last: str) -> str:
+    """`h1-h3`, or `10.0.0.1-3` as an inventory writes it."""
+    is_address = last.replace(".", "").isdigit()
+    return f"{first}-{last.rpartition('.')[2] if is_address else last}"
 
 
 def _follows(before: str, after: str) -> bool:

@@ -156,6 +156,15 @@ class LazyGroup(click.Group):
             raise RefusedError(f"`{args[0]}` needs Linux; run it on a Linux machine or in a virtual machine")
         return super().resolve_command(ctx, args)
 
+    def invoke(self, ctx: click.Context) -> object:
+        try:
+            return super().invoke(ctx)
+        except MesosctlError as error:
+            from mesosctl.cli.outcome import print_error_document
+
+            print_error_document(error)
+            raise
+
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
         lists_all = ctx.meta.get(LISTS_ALL, False)
         sections: Mapping[str, Iterable[str]] = GROUPS if lists_all else EVERYDAY
@@ -214,9 +223,10 @@ def main(arguments: Sequence[str] | None = None) -> None:
         code = root.main(args=arguments, prog_name="mesosctl", standalone_mode=False, color=colour)
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
+        from mesosctl.cli.layout import fitted
         from mesosctl.text import printable
 
-        click.echo(printable(f"mesosctl: {error}"), err=True)
+        click.echo(fitted(printable(f"mesosctl: {error}"), err=True), err=True)
         sys.exit(error.exit_code)
     except click.UsageError as error:
         _suggest_nothing_destructive(error)

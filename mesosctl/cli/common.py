@@ -18,6 +18,8 @@ from mesosctl.inventory.find import find_inventory
 Function = TypeVar("Function", bound=Callable[..., Any])
 
 _META = "mesosctl.inventory"
+OWES_DOCUMENT = "mesosctl.owes_document"
+"""Key in click's `meta`: the context of a command on hosts that has yet to print the requested document."""
 
 
 def inventory_option(function: Function) -> Function:
@@ -74,7 +76,14 @@ def remember_inventory(ctx: click.Context, param: click.Parameter, value: str | 
     ctx.meta[_META] = value
 
 
-output_option = click.option(
+def _remember_output(ctx: click.Context, param: click.Parameter, output: str) -> str:
+    if output != "text":
+        ctx.meta[OWES_DOCUMENT] = ctx
+    return output
+
+
+_output_option = functools.partial(
+    click.option,
     "-o",
     "--output",
     type=click.Choice(["text", "json", "yaml"]),
@@ -82,6 +91,7 @@ output_option = click.option(
     show_default=True,
     help="Output format.",
 )
+output_option = _output_option()
 bundle_option = click.option(
     "--bundle",
     metavar="FILE",
@@ -221,8 +231,8 @@ _RUN_OPTIONS: dict[str, Callable[[Any], Any]] = {
     ),
     "ask_login": ask_login_option,
     "ask_sudo": ask_sudo_option,
-    "output": output_option,
-    "verbose": click.option("-v", "--verbose", is_flag=True, help="Also list what is already up to date."),
+    "output": _output_option(callback=_remember_output),
+    "verbose": click.option("-v", "--verbose", is_flag=True, help="List every step on every host."),
 }
 
 
@@ -230,6 +240,8 @@ def print_document(document: object, output: str) -> None:
     """Print a document for programs; `output` is `json` or `yaml`."""
     import json
 
+    if context := click.get_current_context(silent=True):
+        context.meta.pop(OWES_DOCUMENT, None)
     if output == "yaml":
         click.echo(yaml_text(document), nl=False)
     else:

@@ -11,6 +11,8 @@ import click
 from mesosctl.text import printable
 
 GAP = "  "
+WORD = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"
+"""What is never broken: a command after a colon at the end of a line, or a word with its quoted commands."""
 
 
 def say(text: str = "", *, colour: str | None = None, err: bool = False) -> None:
@@ -18,11 +20,12 @@ def say(text: str = "", *, colour: str | None = None, err: bool = False) -> None
     click.echo(click.style(printable(text), fg=colour) if colour else printable(text), err=err)
 
 
-def width() -> int:
-    """The number of characters that fit into a line."""
+def width(*, err: bool = False) -> int:
+    """The number of characters that fit into a line of standard output, or of standard error."""
     import shutil  # it loads three compression libraries, and most commands print no table
 
-    return shutil.get_terminal_size((sys.maxsize, 40)).columns if sys.stdout.isatty() else sys.maxsize
+    stream = sys.stderr if err else sys.stdout
+    return shutil.get_terminal_size((sys.maxsize, 40)).columns if stream.isatty() else sys.maxsize
 
 
 def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterator[str]:
@@ -41,13 +44,26 @@ def columns(rows: Sequence[tuple[str, ...]], fold: int | None = None) -> Iterato
             yield wrapped(GAP + rest)
 
 
-def wrapped(text: str, indent: int = 2) -> str:
+def fitted(text: str, *, err: bool = False) -> str:
+    """A message whose long lines continue below themselves, indented. Quoted source and diffs stay as they are."""
+    lines = text.split("\n")
+    shown = []
+    for line, following in zip(lines, [*lines[1:], ""], strict=True):
+        is_quoted = following.lstrip(" |").startswith("^") or click.unstyle(line).startswith(("+", "-"))
+        depth = len(line) - len(line.lstrip(" "))
+        shown.append(line if is_quoted else wrapped(line, min(depth + 2, max(depth, 4)), err=err))
+    return "\n".join(shown)
+
+
+def wrapped(text: str, indent: int = 2, *, err: bool = False) -> str:
     """A text, which may have colours, broken at blanks. `Commands` stay whole, so that they can be copied."""
-    room = width()
+    room = width(err=err)
+    if len(text) <= room:
+        return text
     lines = []
     for line in text.split("\n"):
         lines.append("")
-        for word in re.findall(r" *(?:`[^`]*`|[^ ])+", line):
+        for word in re.findall(WORD, line):
             if lines[-1].strip(" →") and len(click.unstyle(lines[-1] + word)) > room:
                 lines.append(" " * indent + word.lstrip())
             else:

@@ -15,7 +15,7 @@ from typing import Any
 
 import click
 
-from mesosctl.cli.common import output_option, print_document
+from mesosctl.cli.common import OWES_DOCUMENT, output_option, print_document
 from mesosctl.errors import ExitCode, MesosctlError
 
 _META = "mesosctl.outcome"
@@ -53,9 +53,7 @@ def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[...,
                 raise
             except MesosctlError as error:
                 code = error.exit_code
-                # further lines quote definitions and files, which may hold secrets
-                message = error.what.partition("\n")[0].removesuffix(":")
-                note(error={"message": message, "where": error.where or "", "fix": error.fix or ""})
+                note(error=_error_fields(error))
                 raise
             finally:
                 note(result=RESULTS.get(code, "failed"))
@@ -66,6 +64,25 @@ def documented(action: str) -> Callable[[Callable[..., ExitCode]], Callable[...,
         return command if has_option else output_option(command)
 
     return decorate
+
+
+def print_error_document(error: MesosctlError) -> None:
+    """Print the common fields for a command on hosts that has failed before it had a document of its own."""
+    if command := click.get_current_context().meta.get(OWES_DOCUMENT):
+        document = {
+            "action": command.command_path.partition(" ")[2],
+            "dry_run": command.params.get("dry_run", command.info_name == "plan"),
+            "result": RESULTS.get(error.exit_code, "failed"),
+            "error": _error_fields(error),
+        }
+        with suppress(BrokenPipeError):
+            print_document(document, command.params["output"])
+
+
+def _error_fields(error: MesosctlError) -> dict[str, str]:
+    # further lines quote definitions and files, which may hold secrets
+    message = error.what.partition("\n")[0].removesuffix(":")
+    return {"message": message, "where": error.where or "", "fix": error.fix or ""}
 
 
 def note(**fields: object) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import sys
 from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager
@@ -14,6 +13,7 @@ import click
 
 from mesosctl.cli import outcome
 from mesosctl.cli.common import RunOptions, about, confirm, name_cluster
+from mesosctl.cli.layout import fitted
 from mesosctl.cli.output import changes, display, summary
 from mesosctl.engine.limit import Limit, parse
 from mesosctl.engine.run import Options, Run
@@ -167,10 +167,14 @@ class Session(Events):
 
     def show_changes(self, plan: Plan, *, diffs: bool) -> None:
         """Print the changes in the report of a plan, if it has one."""
-        if plan.report:
-            width = shutil.get_terminal_size((100, 40)).columns
-            for line in changes.lines(plan.report, _titles(plan.steps), width, diffs=diffs):
-                self.say(line)
+        if not plan.report or self.options.for_programs:
+            return
+        titles = _titles(plan.steps)
+        in_full = diffs or self.options.verbose
+        for line in (
+            changes.lines(plan.report, titles, diffs=diffs) if in_full else changes.overview(plan.report, titles)
+        ):
+            click.echo(line)
 
     def status(self) -> ClusterStatus:
         """Ask the hosts what runs on them."""
@@ -194,10 +198,10 @@ class Session(Events):
     def say(self, text: str) -> None:
         """Print text for people, unless standard output is for a document that says the same."""
         if not self.options.for_programs:
-            click.echo(text)
+            click.echo(fitted(text))
 
     def warn(self, text: str) -> None:
-        click.echo(text, err=True)
+        click.echo(fitted(text, err=True), err=True)
 
     def confirm(self, question: str, answer: str) -> None:
         self.expect_question(answered=False, instead="--yes")
@@ -229,7 +233,7 @@ def load(inventory: Path, *, require_secrets: bool = True) -> Cluster:
     if loaded.cluster is None:
         raise InvalidInventory(inventory, loaded.problems)
     for warning in loaded.warnings:
-        click.echo(str(warning), err=True)
+        click.echo(fitted(str(warning), err=True), err=True)
     return loaded.cluster
 
 

@@ -170,7 +170,7 @@ def test_a_terminal_is_asked_before_anything_changes(site: Site) -> None:
     os.close(controller)
     os.close(terminal)
     assert process.returncode == ExitCode.REFUSED
-    assert "file /etc/zookeeper/conf/zoo.cfg: create" in out
+    assert "start zookeeper on h1" in out
     assert "nothing was changed" in errors
     assert site.sh(DIGESTS) == before
 

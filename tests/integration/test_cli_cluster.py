@@ -137,7 +137,7 @@ class TestCheck:
         )  # fmt: skip
         try:
             assert "h1 is 10.66.66.66 here" in self.findings(mesosctl, status=1)["h2", "names"][0][1]
-            assert "changed block hosts in /etc/hosts" in mesosctl("check", "--fix", "--yes")
+            assert "block hosts in /etc/hosts on " in mesosctl("check", "--fix", "--yes")
             mesosctl("exec", "-l", "h2", "sed -i /66.66/d /etc/hosts")
             assert self.findings(mesosctl)["h2", "names"] == [("ok", "all 3 names resolve")]
         finally:
@@ -331,7 +331,7 @@ def was_set(proxied: Mesosctl) -> Iterator[Mesosctl]:
     assert "no proxy" not in proxied("proxy", "set", "--dry-run", status=2)
     assert proxied("exec", FILES) == before
     text = proxied("proxy", "set", "--yes")
-    assert "changed service docker: restart" in text
+    assert "restarted docker on " in text
     yield proxied
     proxied("proxy", "unset", "--dry-run", status=2)
     proxied("proxy", "unset", "--yes")

@@ -29,7 +29,7 @@ from mesosctl.cli.common import (
     would,
     yaml_text,
 )
-from mesosctl.cli.output.display import echo
+from mesosctl.cli.output.run_log import echo
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log

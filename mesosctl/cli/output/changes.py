@@ -2,17 +2,28 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 import click
 
-from mesosctl.cli.output.display import COLOURS
+from mesosctl.cli.layout import fitted, wrapped
+from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
 from mesosctl.report import Report, Result, Status
-from mesosctl.text import host_list
+from mesosctl.text import plural
 
 CHANGES = (Status.PENDING, Status.CHANGED)
+COLOURS = {
+    Status.OK: "green",
+    Status.CHANGED: "yellow",
+    Status.PENDING: "yellow",
+    Status.FAILED: "red",
+    Status.SKIPPED: "bright_black",
+}
 DIFF_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
+LISTED = 12
+"""A plan with more additions than this counts them."""
 
 
 @dataclass(slots=True)
@@ -23,18 +34,61 @@ class ChangeOnHosts:
     hosts: list[str] = field(default_factory=list)
 
 
-def lines(report: Report, titles: Mapping[str, str], width: int, *, diffs: bool) -> Iterator[str]:
+def lines(report: Report, titles: Mapping[str, str], *, diffs: bool) -> Iterator[str]:
     """The changes of a report as lines of text. `titles` has the title of each stage by name, in the stages' order."""
-    by_stage = grouped(report, diffs=diffs)
-    # A stage that the run has added, such as a server joining the ensemble, keeps its place.
-    in_order = (stage for stage in titles if stage in by_stage)
-    for stage in [next(in_order) if stage in titles else stage for stage in by_stage]:
+    for stage, changes in _in_order(grouped(report, diffs=diffs), titles).items():
         yield ""
-        yield click.style(f"{titles.get(stage, stage)} ({stage})", bold=True)
-        for change in by_stage[stage]:
-            yield f"  {_headline(change, width)}"
+        yield heading(stage, titles)
+        for change in changes:
+            yield fitted(f"  {_headline(phrase(change.result), change.hosts, len(report.hosts))}")
             if diffs and change.result.diff:
                 yield from (f"      {_coloured(line)}" for line in change.result.diff.splitlines())
+
+
+def overview(report: Report, titles: Mapping[str, str]) -> Iterator[str]:
+    """A plan for one screen. Many additions are counted; whatever may replace something is always named."""
+    by_stage = _in_order(grouped(report, diffs=False), titles)
+    if sum(bool(added_kind(change.result)) for changes in by_stage.values() for change in changes) <= LISTED:
+        yield from lines(report, titles, diffs=False)
+        return
+    yield ""
+    yield "Plan (-v lists every file, --diff its content):"
+    margin = max(map(len, by_stage)) + 1
+    for stage, changes in by_stage.items():
+        label = click.style(stage.ljust(margin), bold=True)
+        for row in _rows(changes, len(report.hosts)):
+            yield wrapped(label + row, margin + 2)
+            label = " " * margin
+
+
+def heading(stage: str, titles: Mapping[str, str]) -> str:
+    return click.style(f"{titles[stage]} ({stage})" if stage in titles else stage, bold=True)
+
+
+def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, str]) -> dict[str, list[ChangeOnHosts]]:
+    """The stages in the order of `titles`. One that the run has added, such as a server joining, keeps its place."""
+    known = (stage for stage in titles if stage in by_stage)
+    stages = [next(known) if stage in titles else stage for stage in by_stage]
+    return {stage: by_stage[stage] for stage in stages}
+
+
+def _rows(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
+    """A stage in brief: one row for its additions, one for each other change, and one for the steps without a verb."""
+    if additions := [change for change in changes if added_kind(change.result)]:
+        counts = Counter(added_kind(change.result) for change in additions)
+        hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
+        yield f"add {', '.join(_counted(kind, count) for kind, count in counts.items())} {_place(hosts, total)}"
+    for change in changes:
+        if change.result.message and not added_kind(change.result):
+            yield _headline(phrase(change.result), change.hosts, total)
+    if steps := [change.result.resource for change in changes if not change.result.message]:
+        yield f"apply: {'; '.join(steps)}"
+
+
+def _counted(kind: str, count: int) -> str:
+    if kind == "block":
+        return f"{plural(count, 'block')} of lines"
+    return plural(count, "folder" if kind == "directory" else kind)
 
 
 def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
@@ -51,12 +105,12 @@ def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:
     return {stage: list(changes.values()) for stage, changes in stages.items()}
 
 
-def _headline(change: ChangeOnHosts, width: int) -> str:
-    result = change.result
-    message = f": {result.message.splitlines()[0].strip()}" if result.message else ""
-    text = f"{result.resource}{message}"
-    hosts = host_list(change.hosts, max(width - len(text) - 6, 16))
-    return f"{click.style(text, fg=COLOURS[result.status])}  {click.style(hosts, fg='bright_black')}"
+def _headline(text: str, hosts: Sequence[str], total: int) -> str:
+    return f"{click.style(text, fg='yellow')} {_place(hosts, total)}"
+
+
+def _place(hosts: Sequence[str], total: int) -> str:
+    return click.style(on_hosts(hosts, total), fg="bright_black")
 
 
 def _coloured(line: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import click
 
 from mesosctl.cli.common import table
+from mesosctl.cli.layout import GAP, fitted, width
 from mesosctl.errors import RefusedError
 from mesosctl.operations.host_trust import KeyDecision, KeyVerdict, TrustPlan
 
@@ -12,19 +13,22 @@ ON_THE_HOST = "ssh-keygen -l -f /etc/ssh/ssh_host_{algorithm}_key.pub"
 
 
 def show(plan: TrustPlan) -> None:
-    table([("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)], fold=3)
+    rows = [("HOST", "ADDRESS", "TYPE", "FINGERPRINT", "STATE"), *map(_row, plan.decisions)]
+    if sum(max(map(len, column)) + len(GAP) for column in zip(*rows, strict=True)) > width():
+        rows = [(host, state, fingerprint) for host, _, _, fingerprint, state in rows]
+    table(rows)
     for decision in plan.decisions:
         if alarm := _alarm(decision):
-            click.secho(f"\n{alarm}", fg="red", bold=True)
+            click.secho(fitted(f"\n{alarm}"), fg="red", bold=True)
         elif decision.server.problem:
-            click.echo(f"\n{decision.server.problem}")
+            click.echo(fitted(f"\n{decision.server.problem}"))
 
 
 def confirm(plan: TrustPlan) -> None:
     """Ask one question for all keys. Raises RefusedError if the answer is no."""
     keys = [decision.server.key for decision in plan.unconfirmed if decision.server.key]
     commands = dict.fromkeys(ON_THE_HOST.format(algorithm=_algorithm(key.type)) for key in keys)
-    click.echo(f"\nOn its console, a host prints its fingerprint with: {', or '.join(commands)}")
+    click.echo("\n  ".join(["\nOn its console, a host prints its fingerprint with:", *commands]))
     question = f"Are these {len(keys)} fingerprints correct?" if len(keys) > 1 else "Is this fingerprint correct?"
     if not click.confirm(question):
         raise RefusedError("no key was stored")

@@ -22,7 +22,8 @@ from typing import Any
 import click
 
 from mesosctl.cli.common import RunOptions, print_document
-from mesosctl.cli.output.display import COLOURS
+from mesosctl.cli.layout import fitted
+from mesosctl.cli.output.changes import COLOURS
 from mesosctl.operations.runner import CONTINUE
 from mesosctl.report import HostFailure, HostReport, Report, Status
 from mesosctl.text import duration, host_list, plural
@@ -41,7 +42,15 @@ def show(report: Report, options: RunOptions) -> None:
         if options.for_programs:
             print_document(document(report), options.output)
         else:
-            click.echo("\n".join(lines(report, size.columns, height)))
+            click.echo(fitted("\n".join(lines(report, size.columns, height))))
+
+
+def show_remarks(report: Report) -> None:
+    """Print what the changes of a plan do not show: the hosts that failed, and notes."""
+    width = shutil.get_terminal_size((100, 40)).columns
+    failures = ["", _headline(report), *_kinds_of_failures(report, width)] if report.failures else []
+    for line in [*failures, *_notes(report, width)]:
+        click.echo(fitted(line))
 
 
 def document(report: Report) -> dict[str, Any]:

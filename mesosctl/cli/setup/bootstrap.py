@@ -17,7 +17,7 @@ from mesosctl.cli.common import (
     inventory_option,
     run_options,
 )
-from mesosctl.cli.output import versions
+from mesosctl.cli.output import summary, versions
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
@@ -104,8 +104,8 @@ def _bootstrap(
         if dry_run or not yes:
             session.show_changes(plan, diffs=diff or dry_run)
         _show_versions(session, plan)
-        if plan.pending and not (dry_run or yes):
-            session.finish(plan.report)
+        if plan.report and plan.pending and not (dry_run or yes):
+            summary.show_remarks(plan.report)
 
     done = session.perform(operation, yes=yes, dry_run=dry_run, diff=diff, accepted=accepted, show=show)
     code = session.finish(done.report)

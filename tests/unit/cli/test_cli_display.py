@@ -12,9 +12,11 @@ import pytest
 from rich.console import Console
 
 from mesosctl.cli.common import RunOptions
-from mesosctl.cli.output import changes, display, summary
-from mesosctl.cli.output.display import RunLines, watch
+from mesosctl.cli.output import changes, run_log, summary
+from mesosctl.cli.output.display import watch
 from mesosctl.cli.output.live import Board, LiveView
+from mesosctl.cli.output.phrases import phrase
+from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.session import exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
@@ -106,7 +108,7 @@ class TestSummary:
         (["n09", "n010"], "n09, n010"),
         (["a", "b"], "a, b"),
         (["a1.example", "a2.example", "b3.example"], "a1.example-a2.example, b3.example"),
-        (["10.0.0.1", "10.0.0.2"], "10.0.0.1-10.0.0.2"),
+        (["10.0.0.1", "10.0.0.2"], "10.0.0.1-2"),
     ],
 )
 def test_names_of_hosts_are_joined(names: list[str], shown: str) -> None:
@@ -150,7 +152,7 @@ def test_exit_codes(given: Report, code: ExitCode) -> None:
 
 
 class TestLines:
-    def play(self, lines: RunLines) -> None:
+    def play(self, lines: StageLog | VerboseLog) -> None:
         lines.stage_started("prepare", ["h1", "h2"])
         lines.host_started("h1", "prepare")
         lines.result("h1", "prepare", Result(resource="file /a", status=Status.OK))
@@ -161,14 +163,17 @@ class TestLines:
         lines.host_finished("h2", "prepare", FULL)
 
     def test_each_change_and_failure_gets_one_line(self, capsys: pytest.CaptureFixture[str]) -> None:
-        self.play(RunLines(verbose=False))
+        log = StageLog(["h1", "h2"])
+        self.play(log)
+        log.close()
         assert capsys.readouterr().out.splitlines() == [
-            "h1: changed file /b: create",
-            "h2: failed in the stage prepare: cannot write /etc/hosts: 100% of the disk used [no-space]",
+            "Host names, firewall, limits, SELinux and proxies (prepare)",
+            "  h2: failed in the stage prepare: cannot write /etc/hosts: 100% of the disk used [no-space]",
+            "  created /b on h1",
         ]
 
     def test_verbose_adds_stages_and_what_is_up_to_date(self, capsys: pytest.CaptureFixture[str]) -> None:
-        self.play(RunLines(verbose=True))
+        self.play(VerboseLog())
         assert capsys.readouterr().out.splitlines()[:4] == [
             "== prepare: 2 hosts",
             "h1: ok file /a",
@@ -178,17 +183,17 @@ class TestLines:
 
     def test_a_slow_step_is_named_while_it_runs(self, monkeypatch: pytest.MonkeyPatch) -> None:
         printed = queue.Queue()
-        monkeypatch.setattr(display, "SLOW_STEP", 0)
-        monkeypatch.setattr(display, "echo", printed.put)
-        RunLines(verbose=False).resource_started("h1", "packages", "packages docker.io")
-        assert printed.get(timeout=60) == "h1: packages docker.io …"
+        monkeypatch.setattr(run_log, "SLOW_STEP", 0)
+        monkeypatch.setattr(run_log, "echo", printed.put)
+        StageLog(["h1"]).resource_started("h1", "packages", "packages docker.io")
+        assert [printed.get(timeout=60) for _ in range(2)][1] == "  in progress on h1: packages docker.io …"
 
     def test_a_reader_that_goes_away_ends_no_run(self, monkeypatch: pytest.MonkeyPatch) -> None:
         def gone(*_: object, **__: object) -> None:
             raise BrokenPipeError
 
         monkeypatch.setattr(click, "echo", gone)
-        self.play(RunLines(verbose=True))
+        self.play(VerboseLog())
 
 
 def drawn(board: Board, width: int, height: int) -> list[str]:
@@ -243,11 +248,24 @@ class TestLive:
         assert "service zookeeper" in lines[3]
 
 
+@pytest.mark.parametrize(
+    ("resource", "message", "done"),
+    [
+        ("service zookeeper", "start and enable", "started and enabled zookeeper"),
+        ("packages a start", "install a start and remove b", "installed a start and removed b"),
+        ("file /a", "put the original back", "restored the original /a"),
+        ("block proxy in /a", "mode 644", "changed block proxy in /a: mode 644"),
+    ],
+)
+def test_changes_have_plain_verbs(resource: str, message: str, done: str) -> None:
+    assert phrase(Result(resource=resource, status=Status.CHANGED, message=message)) == done
+
+
 class TestChanges:
     def test_stages_are_in_the_order_of_the_run_whichever_host_has_them(self) -> None:
         first, second = host("h1", Status.PENDING), host("h2", Status.PENDING)
         first.stages[0].stage, second.stages[0].stage = "marathons", "agents"
-        shown = changes.lines(report(first, second), {"agents": "A", "marathons": "M"}, 80, diffs=False)
+        shown = changes.lines(report(first, second), {"agents": "A", "marathons": "M"}, diffs=False)
         assert [click.unstyle(line) for line in shown if "(" in line] == ["A (agents)", "M (marathons)"]
 
     def test_the_same_change_is_shown_once(self) -> None:
@@ -255,16 +273,16 @@ class TestChanges:
         found = report(
             host("h1", Status.PENDING, diff=diff), host("h2", Status.PENDING, diff=diff), host("h3", Status.PENDING)
         )
-        shown = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, 80, diffs=True)]
+        shown = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, diffs=True)]
         assert shown == [
             "",
             "Names (prepare)",
-            "  file /etc/0  h1-h2",
+            "  apply: file /etc/0 on h1-h2",
             *(f"      {line}" for line in diff.splitlines()),
-            "  file /etc/0  h3",
+            "  apply: file /etc/0 on h3",
         ]
-        brief = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, 80, diffs=False)]
-        assert brief[2:] == ["  file /etc/0  h1-h3"]
+        brief = [click.unstyle(line) for line in changes.lines(found, {"prepare": "Names"}, diffs=False)]
+        assert brief[2:] == ["  apply: file /etc/0 on 3 hosts"]
 
     def test_resources_that_are_up_to_date_are_not_changes(self) -> None:
-        assert list(changes.lines(report(host("h1", Status.OK, Status.FAILED)), {}, 80, diffs=True)) == []
+        assert list(changes.lines(report(host("h1", Status.OK, Status.FAILED)), {}, diffs=True)) == []
