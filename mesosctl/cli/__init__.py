@@ -199,10 +199,13 @@ def root() -> None:
 
     Commands read ./inventory.yaml, or the file in -i or MESOSCTL_INVENTORY.
     """
+    context = click.get_current_context()
+    if context.invoked_subcommand == "validate":  # editors run it on every save, so it imports as little as it can
+        return
     from mesosctl.cli import keyboard
     from mesosctl.transport.prompts import asking_at
 
-    click.get_current_context().with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
+    context.with_resource(asking_at(keyboard.read_secret if keyboard.is_attended() else None))
 
 
 def collect_less_garbage() -> None:

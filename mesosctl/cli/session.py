@@ -170,10 +170,11 @@ class Session(Events):
         if not plan.report or self.options.for_programs:
             return
         titles = _titles(plan.steps)
-        in_full = diffs or self.options.verbose
-        for line in (
-            changes.lines(plan.report, titles, diffs=diffs) if in_full else changes.overview(plan.report, titles)
-        ):
+        if diffs or self.options.verbose:
+            lines = changes.lines(plan.report, titles, diffs=diffs)
+        else:
+            lines = changes.overview(plan.report, titles)
+        for line in lines:
             click.echo(line)
 
     def status(self) -> ClusterStatus:

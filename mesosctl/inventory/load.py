@@ -58,7 +58,7 @@ def load_inventory(path: Path, *, require_secrets: bool = True) -> Cluster:
     return loaded.cluster
 
 
-def read(path: Path, *, require_secrets: bool = True) -> Loaded:
+def read(path: Path, *, require_secrets: bool = True, require_logins: bool = False) -> Loaded:
     """Like `load_inventory`, but returns the problems, warnings included. Raises nothing."""
     try:
         with path.open("rb") as file:
@@ -68,21 +68,36 @@ def read(path: Path, *, require_secrets: bool = True) -> Loaded:
         return _unreadable(path, f"the inventory cannot be read: {reason}")
     if len(data) > MAX_SIZE:
         return _unreadable(path, f"the inventory is larger than {MAX_SIZE // 1024 // 1024} MiB")
-    return read_bytes(data, path, require_secrets=require_secrets)
+    return read_bytes(data, path, require_secrets=require_secrets, require_logins=require_logins)
 
 
-def read_bytes(data: bytes, path: Path, *, require_secrets: bool = True, alone: Mapping[str, str] = NOTHING) -> Loaded:
+def read_bytes(
+    data: bytes,
+    path: Path,
+    *,
+    require_secrets: bool = True,
+    require_logins: bool = False,
+    alone: Mapping[str, str] = NOTHING,
+) -> Loaded:
     """Like `read`, for the present or future content of the file `path`.
 
     `alone` has the addresses of further hosts by their names: hosts without a role, which no file can declare.
     """
-    reader = SettingsReader(path.absolute().parent, require_secrets=require_secrets, elsewhere=elsewhere)
+    reader = SettingsReader(
+        path.absolute().parent, require_secrets=require_secrets, require_logins=require_logins, elsewhere=elsewhere
+    )
     source = Source(path, data, reader)
     cluster = _cluster(source.text, path, reader, alone) if source.text is not None else None
     findings = list(reader.findings)
     if source.text and (invisible := list(invisible_characters(source.lines))[:MAX_INVISIBLE]):
         places = [(nodes.Mark(place.line, place.column), f"{place.description}; {place.fix}") for place in invisible]
-        retyped = read_bytes(as_it_looks(source.text).encode(), path, require_secrets=require_secrets, alone=alone)
+        retyped = read_bytes(
+            as_it_looks(source.text).encode(),
+            path,
+            require_secrets=require_secrets,
+            require_logins=require_logins,
+            alone=alone,
+        )
         errors = {finding.message for finding in findings if finding.severity is Severity.ERROR}
         if errors - {problem.message for problem in retyped.errors}:  # they are symptoms, and would mislead
             findings = [UnplacedProblem(Severity.ERROR, mark, message) for mark, message in places]

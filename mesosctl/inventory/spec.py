@@ -17,7 +17,7 @@ from mesosctl.settings import flags
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import KINDS, FlagValue
 from mesosctl.settings.kinds import BOOLEAN, Choice, Either, Integer, ListOf, MapOf, Number, Text
-from mesosctl.settings.references import SECRET, MarathonFlagValue
+from mesosctl.settings.references import LOGIN_SECRET, SECRET, MarathonFlagValue
 from mesosctl.settings.section import REQUIRED, Key, Overrides, Section, Variants
 from mesosctl.settings.tarball import EMPTY_SHA256, TARBALL
 from mesosctl.tasks.sections.ingress import SETTINGS as INGRESS
@@ -49,8 +49,8 @@ SSH = Section(
         example="~/.ssh/id_ed25519",
         common=True,
     ),
-    Key("passphrase", SECRET, "Passphrase of the private key.", example="env:SSH_PASSPHRASE"),
-    Key("password", SECRET, "Login password, used when no key is accepted.", example="env:SSH_PASSWORD"),
+    Key("passphrase", LOGIN_SECRET, "Passphrase of the private key.", example="env:SSH_PASSPHRASE"),
+    Key("password", LOGIN_SECRET, "Login password, used when no key is accepted.", example="env:SSH_PASSWORD"),
     Key(
         "jump",
         form.JUMP,
@@ -58,7 +58,13 @@ SSH = Section(
         example="ops@bastion.example.com:22",
     ),
     Key("sudo", BOOLEAN, "Become root with sudo. On by default for any user but root.", common=True),
-    Key("sudo_password", SECRET, "Password for sudo, if it asks for one.", example="env:SUDO_PASSWORD", common=True),
+    Key(
+        "sudo_password",
+        LOGIN_SECRET,
+        "Password for sudo, if it asks for one.",
+        example="env:SUDO_PASSWORD",
+        common=True,
+    ),
     Key(
         "config",
         form.FILE,

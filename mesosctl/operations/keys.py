@@ -100,7 +100,7 @@ class RevokeKeys(Operation[Plan, Outcome]):
             raise RefusedError(
                 f"without the cluster's key, no one could log in to {host_list(sorted(hosts), 60)}; nothing was "
                 "changed",
-                fix="install another key there, or set ssh.key or ssh.password in the inventory",
+                fix="install another key there, set ssh.key or ssh.password in the inventory, or type a password (-k)",
             )
         question = f"Remove the keys of {context.cluster.name} from {len(context.limit.hosts)} hosts?"
         return replace(_preview(context, key_files.revoked(context.cluster)), question=question)

@@ -42,12 +42,19 @@ class SettingsReader:
     """Collects the problems of an inventory. Its relative paths start at `folder`."""
 
     def __init__(
-        self, folder: Path, *, require_secrets: bool = True, elsewhere: Callable[[str], str] = lambda _: ""
+        self,
+        folder: Path,
+        *,
+        require_secrets: bool = True,
+        require_logins: bool = False,
+        elsewhere: Callable[[str], str] = lambda _: "",
     ) -> None:
         self.folder = folder
         self.elsewhere = elsewhere
         """The full path of a key of that name, e.g. `mesos.quorum`, or ""."""
         self.require_secrets = require_secrets
+        self.require_logins = require_logins
+        """Whether the secrets for SSH and sudo must have values too."""
         self.findings: dict[UnplacedProblem, None] = {}
         self.hidden: dict[int, int] = {}
         """Lines of the text with the column from which on they are not to be shown."""

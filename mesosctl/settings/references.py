@@ -51,11 +51,14 @@ class SecretKind(Kind):
     def schema(self) -> dict[str, Any]:
         return {"type": "string", "minLength": 1}
 
+    def _is_required(self, reader: SettingsReader) -> bool:
+        return reader.require_secrets
+
     def _environment(self, name: str, node: nodes.Scalar, reader: SettingsReader) -> Any:
         if not re.fullmatch(r"[A-Za-z_][A-Za-z0-9_]*", name):
             return reader.error(node, "`env:` needs the name of a variable", expected="env:NAME")
         value = os.environ.get(name) or None
-        if value is None and reader.require_secrets:
+        if value is None and self._is_required(reader):
             return reader.error(node, f"the environment variable {name} is not set", expected=f"export {name}=…")
         return self._checked(f"env:{name}", value, node, reader)
 
@@ -70,12 +73,12 @@ class SecretKind(Kind):
                     reader.warning(node, f"{path} can be read by others", expected=f"chmod 600 {path}")
                 value = _text(file)
         except (OSError, ValueError) as error:
-            if not reader.require_secrets:
+            if not self._is_required(reader):
                 return Secret(reference, None)
             reason = error.strerror if isinstance(error, OSError) else "it is not UTF-8 text"
             return reader.error(node, f"the secret cannot be read from {path}: {reason}")
         value = value.removesuffix("\n").removesuffix("\r")
-        if not value and reader.require_secrets:
+        if not value and self._is_required(reader):
             return reader.error(node, f"the secret file {path} is empty")
         if len(value) > MAX_SIZE:
             return reader.error(node, f"the secret file {path} is larger than {MAX_SIZE // 1024} KiB")
@@ -87,7 +90,15 @@ class SecretKind(Kind):
         return Secret(reference, value)
 
 
+class LoginSecretKind(SecretKind):
+    """A secret for SSH or sudo. It may be missing until a host asks for it: a key often makes it needless."""
+
+    def _is_required(self, reader: SettingsReader) -> bool:
+        return reader.require_logins
+
+
 SECRET = SecretKind()
+LOGIN_SECRET = LoginSecretKind()
 
 
 class PemSecretKind(SecretKind):

@@ -42,7 +42,7 @@ from mesosctl.transport.ssh_errors import host_refused
 
 UNLOCK = "load the key with `ssh-add`, set ssh.passphrase (env:NAME or file:PATH), or run this on a terminal"
 GIVE_PASSWORD = (
-    "to log in with a password, set ssh.password (env:NAME or file:PATH), or type it on a terminal (--ask-password)"
+    "to log in with a password, set ssh.password (env:NAME or file:PATH), or type it on a terminal (-k, --ask-password)"
 )
 OTHER_LOGIN = (
     "correct ssh.user, ssh.key or ssh.password in the inventory. If they are right, sshd's log on the host says why: "
@@ -396,7 +396,10 @@ class SshLogin:
                 allowed = error.allowed_types
             except SSHException:
                 pass
-        parts = [f"{self.endpoint.address} port {self.endpoint.port} refused the login of {self.endpoint.user}"]
+        # Without a needless address the message is the same for all hosts, and is shown once.
+        is_evident = (self.endpoint.address, self.endpoint.port) == (self.endpoint.host, 22)
+        server = "sshd" if is_evident else f"{self.endpoint.address} port {self.endpoint.port}"
+        parts = [f"{server} refused the login of {self.endpoint.user}"]
         parts.append(f"tried: {', '.join(self.tried)}" if self.tried else "there is no usable key or password")
         parts += self.problems
         if allowed:

@@ -110,6 +110,7 @@ def bootstrap_and_start(desk: Desk) -> None:
     screen = desk.type(BOOTSTRAP)
     for said in ("Are these 5 fingerprints correct?", "Preflight checks of 5 new hosts passed.", "changes on 5 hosts"):
         assert said in screen
+    assert len(screen.partition("Make these changes?")[2].splitlines()) <= 100
     assert re.search(r"status \S+: green", desk.type(START))
 
 

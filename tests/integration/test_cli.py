@@ -146,7 +146,7 @@ def test_ctrl_c_stops_cleanly_and_the_next_run_completes(site: Site) -> None:
         process = site.start("bootstrap", "--yes", stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         assert process.stdout
         for line in process.stdout:
-            if line.startswith("h1: service zookeeper"):
+            if "in progress on h1: service zookeeper" in line:
                 break
         process.send_signal(signal.SIGINT)
         screen, errors = process.communicate(timeout=120)

@@ -43,7 +43,7 @@ def keys() -> None:
 def push(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCode:
     """Create the keys if they do not exist, and install them on the hosts.
 
-    The first login can use a password: from the inventory, or prompted for with --ask-password.
+    The first login can use a password: from the inventory, or typed on a terminal.
     """
     return Session(inventory, options).apply(PushKeys(), yes=True, dry_run=dry_run)
 

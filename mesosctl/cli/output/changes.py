@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 import click
 
 from mesosctl.cli.layout import fitted, wrapped
-from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
+from mesosctl.cli.output.phrases import added_kind, added_packages, on_hosts, phrase
 from mesosctl.report import Report, Result, Status
 from mesosctl.text import plural
 
@@ -73,13 +73,15 @@ def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, 
 
 
 def _rows(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
-    """A stage in brief: one row for its additions, one for each other change, and one for the steps without a verb."""
+    """A stage in brief: its additions, its new packages, each other change, and the steps without a verb."""
     if additions := [change for change in changes if added_kind(change.result)]:
         counts = Counter(added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
         yield f"add {', '.join(_counted(kind, count) for kind, count in counts.items())} {_place(hosts, total)}"
+    if packages := dict.fromkeys(name for change in changes for name in added_packages(change.result)):
+        yield f"install {', '.join(packages)}"
     for change in changes:
-        if change.result.message and not added_kind(change.result):
+        if change.result.message and not (added_kind(change.result) or added_packages(change.result)):
             yield _headline(phrase(change.result), change.hosts, total)
     if steps := [change.result.resource for change in changes if not change.result.message]:
         yield f"apply: {'; '.join(steps)}"

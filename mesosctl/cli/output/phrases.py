@@ -57,6 +57,13 @@ def added_kind(result: Result) -> str:
     return kind if (kind, result.message) in ADDITIONS else ""
 
 
+def added_packages(result: Result) -> list[str]:
+    """The packages that a change installs, if it does nothing else."""
+    kind, *declared = result.resource.split()
+    verb, _, names = result.message.partition(" ")
+    return names.split() if (kind, verb) == ("packages", "install") and set(names.split()) <= set(declared) else []
+
+
 def on_hosts(hosts: Sequence[str], total: int) -> str:
     """Where a change happens. Names are left out if that is everywhere in a run of `total` hosts."""
     return f"on {plural(total, 'host') if len(hosts) == total > 1 else host_list(hosts, 40)}"

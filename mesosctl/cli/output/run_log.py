@@ -15,10 +15,12 @@ import click
 from mesosctl.cli.layout import fitted
 from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
+from mesosctl.engine.run import FACTS_STAGE
 from mesosctl.report import HostFailure, Result, Status
 from mesosctl.tasks import STAGES
 from mesosctl.text import plural
 
+TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
 SLOW_STEP = 5.0
 """Seconds after which a step that is still running gets a line, so that a log shows what a run is waiting for."""
 COUNTED_FROM = 3
@@ -90,7 +92,7 @@ class StageLog:
         with self._printing:
             if not self._has_heading:
                 self._has_heading = True
-                echo(heading(self._stage, {stage.name: stage.title for stage in STAGES}))
+                echo(heading(self._stage, TITLES))
             echo(fitted(f"  {line}"))
 
 

@@ -14,6 +14,7 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
+from mesosctl.report import HostFailure
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
 from mesosctl.text import duration, host_list, plural
@@ -22,6 +23,8 @@ NONE = "none"
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 WIDTHS = (12, 0)
 """Widths of the last columns: mode and clients."""
+DOWN = ("unreachable", "refused", "timeout", "connection-lost")
+"""After any other failure, such as a missing password, the host may be perfectly well."""
 
 
 def show(cluster: Cluster, status: ClusterStatus) -> None:
@@ -50,7 +53,8 @@ def _table(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
             line = f"{host.host:<{name_width}}{service.name:<{width}}{state}{enabled}{since:<14}"
             yield f"{line}{_mode(host, service.name)}{_restarts(service)}".rstrip()
         if host.failure:
-            yield f"{host.host:<{name_width}}{'':<{width}}{click.style('down', fg='red')}: {host.failure.cause}"
+            state = click.style("down", fg="red") if host.failure.cause in DOWN else click.style("unknown", fg="yellow")
+            yield f"{host.host:<{name_width}}{'':<{width}}{state}: {host.failure.cause}"
         elif not host.services:
             yield f"{host.host:<{name_width}}{'-':<{width}}up"
 
@@ -72,20 +76,30 @@ def _mode(host: HostStatus, service: str) -> str:
 
 
 def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
+    alike: dict[HostFailure, list[str]] = {}
     for host in hosts:
         for failure in (*([host.failure] if host.failure else []), *host.problems):
-            yield ""
-            yield click.style(f"{host.host}: {failure.cause}: ", fg="red") + failure.message.replace("\n", "\n  ")
-            if failure.fix:
-                yield f"  → {failure.fix}"
+            alike.setdefault(failure, []).append(host.host)
+    for failure, names in alike.items():
+        yield ""
+        yield click.style(f"{host_list(names, 60)}: {failure.cause}: ", fg="red") + failure.message.replace(
+            "\n", "\n  "
+        )
+        if failure.fix:
+            yield f"  → {failure.fix}"
 
 
 def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     yield ""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
+    unknown = {host.host for host in status.hosts if host.failure and host.failure.cause not in DOWN}
     for component in COMPONENTS:
         if health := status.healths.get(component.probe.summary_key):
-            yield f"{component.probe.title}: {_description(health.describe(unasked), unasked)}"
+            description = health.describe(unasked)
+            members = {host.name for host in cluster.with_role(component.role)}
+            if members and members <= unknown:
+                description = Description("unknown", level="warning")
+            yield f"{component.probe.title}: {_description(description, unasked)}"
     for disaster in status.disasters:
         yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
         yield f"  → {disaster.fix}"

@@ -150,7 +150,7 @@ def validate(inventory: Path, no_secrets: bool, effective: bool, output: str) ->
     """
     from mesosctl.inventory.load import read
 
-    loaded = read(inventory, require_secrets=not no_secrets)
+    loaded = read(inventory, require_secrets=not no_secrets, require_logins=not no_secrets)
     settings = _effective_settings(loaded) if effective else None
     if output != "text":
         _print_document(inventory, loaded, settings, output)

@@ -6,7 +6,7 @@ import click
 import pytest
 
 from mesosctl.cli.layout import columns, wrapped
-from mesosctl.cli.output.display import RunLines
+from mesosctl.cli.output.run_log import VerboseLog
 from mesosctl.report import Result, Status
 
 ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the inventory")
@@ -38,5 +38,5 @@ def test_colours_take_no_room_and_commands_stay_whole(monkeypatch):
 def test_no_color_holds_for_the_lines_of_worker_threads(monkeypatch, capsys, no_colour):
     monkeypatch.setenv("NO_COLOR", no_colour)
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    RunLines(verbose=False).result("h1", "s", Result(resource="r", status=Status.CHANGED))
+    VerboseLog().result("h1", "s", Result(resource="r", status=Status.CHANGED))
     assert ("\x1b" in capsys.readouterr().out) == (not no_colour)

@@ -15,7 +15,7 @@ NAMES = sorted(path.stem for path in CASES.glob("*.yaml"))
 
 def printed(name: str) -> str:
     """What is printed of the case, run from the folder of the cases."""
-    loaded = read(Path(f"{name}.yaml"))
+    loaded = read(Path(f"{name}.yaml"), require_logins=True)
     summary = "valid" if loaded.cluster else "invalid"
     return "\n".join([*map(str, loaded.problems), summary]).replace(str(Path.cwd()), ".") + "\n"
 

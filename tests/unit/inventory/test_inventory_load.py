@@ -174,7 +174,7 @@ class TestSecrets:
     def test_unresolved_ones_are_accepted_when_asked(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.delenv("NO_SUCH", raising=False)
         text = ONE + "ssh: {password: env:NO_SUCH, passphrase: file:no-such}\n"
-        assert len(loaded(text).errors) == 2
+        assert len(read_bytes(text.encode(), Path("inventory.yaml"), require_logins=True).errors) == 2
         ssh = cluster(text, require_secrets=False).hosts[0].ssh
         assert ssh.password is not None
         assert ssh.password.value is None
