@@ -8,9 +8,9 @@ from dataclasses import dataclass
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.inspection import probe_clients
-from mesosctl.inspection.doctor import Cause
 from mesosctl.inspection.probe_clients import NameProbe, UrlProbe
 from mesosctl.model import Host, Role
+from mesosctl.problems import Problem
 from mesosctl.text import SHOWN
 
 _URL_FIXES = {
@@ -27,7 +27,7 @@ class ClientWays:
     names: tuple[NameProbe, ...] = ()
     urls: tuple[UrlProbe, ...] = ()
 
-    def causes(self, troubled_apps: Collection[str]) -> Iterator[Cause]:
+    def causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """`troubled_apps` are listed already, with the reason why their tasks do not answer."""
         if failed := [probe for probe in self.names if probe.failure]:
             yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names")
@@ -62,9 +62,9 @@ def go(run: Run, faulty: Collection[str]) -> ClientWays:
     return ClientWays(tuple(names), tuple(urls))
 
 
-def _cause(id: str, what: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Cause:
+def _cause(id: str, what: str, failed: Sequence[NameProbe | UrlProbe], service: str, fix: str = "") -> Problem:
     hosts = tuple(dict.fromkeys(probe.host for probe in failed))
     lines = [f"{probe.host}: {probe.failure}" for probe in failed[:SHOWN]]
     if len(failed) > SHOWN:
         lines.append(f"and {len(failed) - SHOWN} more")
-    return Cause(id, what, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])))
+    return Problem(id, hosts, "\n".join(lines), fix or _RESTART.format(service, ",".join(hosts[:SHOWN])), title=what)

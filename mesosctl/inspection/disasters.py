@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Collection, Mapping, Sequence
-from dataclasses import dataclass
 
 from mesosctl.clients import zookeeper
 from mesosctl.clients.volumes import Task, report_from_disk
@@ -34,25 +33,7 @@ ABANDONED_NODE = "/abandoned"
 CONNECT_SECONDS = 10
 
 
-@dataclass(frozen=True, slots=True)
-class Disaster:
-    id: str
-    what: str
-    hosts: tuple[str, ...]
-    evidence: str
-    fix: str
-
-    def refusal(self, *, may_be_accepted: bool = False) -> Problem:
-        return Problem(
-            id=self.id,
-            hosts=self.hosts,
-            text=f"{self.what}: {self.evidence}",
-            fix=self.fix,
-            may_be_accepted=may_be_accepted,
-        )
-
-
-def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Disaster, ...]:
+def diagnose(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> tuple[Problem, ...]:
     return tuple(filter(None, (lost_quorum(cluster, facts, unreachable), lost_data(cluster, facts))))
 
 
@@ -62,24 +43,24 @@ def serving(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Host]:
     return [host for host in servers if host.name in facts and facts[host.name].zookeeper.serves]
 
 
-def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Disaster | None:
+def lost_quorum(cluster: Cluster, facts: Mapping[str, Facts], unreachable: Collection[str]) -> Problem | None:
     """Too few servers can be reached for a quorum, and they have the cluster's data."""
     servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
     silent = [name for name in servers if name in unreachable]
     survivors = [name for name in servers if name in facts and server_data(cluster, facts[name]).commits]
     if not survivors or serving(cluster, facts) or len(servers) - len(silent) >= majority(len(servers)):
         return None
-    return Disaster(
+    return Problem(
         NO_QUORUM,
-        "ZooKeeper has lost its quorum",
         tuple(silent),
         f"it needs {majority(len(servers))} of its {len(servers)} servers, and {host_list(silent, 60)} cannot be "
         f"reached. The data are still on {host_list(survivors, 60)}",
         f"bring the hosts back. If they are permanently lost: mesosctl recover quorum {' '.join(silent)}",
+        title="ZooKeeper has lost its quorum",
     )
 
 
-def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Disaster | None:
+def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Problem | None:
     """No server has the cluster's state any more. One that can copy it from the others has lost nothing."""
     servers = tuple(host.name for host in cluster.with_role(Role.ZOOKEEPER))
     if running := serving(cluster, facts):
@@ -89,7 +70,7 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Disaster | None:
         evidence = (
             f"it is running without the state of the Marathon that started {_described(tasks)}. They are still running"
         )
-        return Disaster(LOST_DATA, "ZooKeeper has lost its data", servers, evidence, RESTORE)
+        return Problem(LOST_DATA, servers, evidence, RESTORE, title="ZooKeeper has lost its data")
     directories = emptied(cluster, facts)
     if not directories or any(name not in facts or server_data(cluster, facts[name]).commits for name in servers):
         return None
@@ -97,7 +78,7 @@ def lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Disaster | None:
     if tasks := marathon_tasks(cluster, facts):
         evidence += f". The agents are still running {_described(tasks)}"
     fix = f"if a disk is not mounted, mount it. Otherwise {RESTORE}"
-    return Disaster(LOST_DATA, "ZooKeeper has lost its data", servers, evidence, fix)
+    return Problem(LOST_DATA, servers, evidence, fix, title="ZooKeeper has lost its data")
 
 
 def marathon_tasks(cluster: Cluster, facts: Mapping[str, Facts]) -> list[Task]:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import shlex
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
@@ -19,42 +19,37 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity, merged
 from mesosctl.security import vault
 from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.ingress import acme
-from mesosctl.tasks.ingress.component import PORT_IN_USE
 from mesosctl.tasks.mesos.agent import DOCKER_STOPPED, NOT_MOUNTED
 from mesosctl.tasks.mesos.configuration import configuration_directory
-from mesosctl.tasks.mesos.interpreter import PYTHON_REPLACED
 from mesosctl.tasks.mesos.master import Masters, MasterState
-from mesosctl.tasks.monitoring.component import UNDELIVERED
 from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
-from mesosctl.tasks.zookeeper.component import NO_SESSION, Ensemble, EnsembleVerdict
+from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import server_data
 from mesosctl.text import SHOWN, plural
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"
-CHECKS = ("ssh", "sudo", "clock-skew", "ports", "node-ports", "cgroups", "names", "proxy")
-"""Preflight checks whose errors keep a running cluster from its work, in this order."""
-PROBLEMS = {
-    NO_SPACE: "full disk",
-    NOT_MOUNTED: "a disk is not mounted",
-    PYTHON_REPLACED: "Python was replaced",
-    NO_SESSION: "ZooKeeper opens no sessions",
-    PORT_IN_USE: "another program has a service port",
-    UNDELIVERED: "alerts do not arrive",
+CHECKS = {
+    "ssh": "unreachable",
+    "sudo": "no root access",
+    "clock-skew": "wrong clock",
+    "ports": "port taken",
+    "node-ports": "blocked connections",
+    "cgroups": "no control groups",
+    "names": "names do not resolve",
+    "proxy": "the proxy refuses the login",
 }
-PORT_TAKEN = ("address already in use", "another program listens")
-"""What the services log when they exit because of it."""
+"""The preflight checks whose errors keep a running cluster from its work, in this order and with their titles."""
 COMMANDS = {
     NO_SPACE: "`mesosctl exec --limit {hosts} 'du -h /var | sort -h | tail'` shows the largest folders",
     "clock-skew": "`mesosctl check --fix --limit {hosts}` starts one if none is running",
@@ -64,48 +59,33 @@ COMMANDS = {
 """Commands that help with causes whose fix is the operator's decision."""
 
 
-@dataclass(frozen=True, slots=True)
-class Cause:
-    """Something that is wrong, on one or several hosts."""
-
-    id: str
-    what: str
-    hosts: tuple[str, ...]
-    evidence: str
-    fix: str
-
-
 def diagnose(
     cluster: Cluster,
     facts: Mapping[str, Facts],
-    findings: Iterable[CheckResult],
+    findings: Iterable[Problem],
     status: ClusterStatus,
     now: datetime | None = None,
     certificates: Mapping[str, str] | None = None,
-) -> list[Cause]:
+) -> list[Problem]:
     """The causes, those that explain others first. `certificates` are those that the hosts have installed."""
     now = now or datetime.now(UTC)
-    disasters = [
-        Cause(id=disaster.id, what=disaster.what, hosts=disaster.hosts, evidence=disaster.evidence, fix=disaster.fix)
-        for disaster in status.disasters
-    ]
-    lost, checks = disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
+    lost, checks = status.disasters or list(_lost_data(cluster, facts)), list(_checks(findings))
     declared = list(_certificates(cluster, now))
     causes = [
         *lost,
         *checks,
         *_ensembles(cluster, facts),
-        *_problems(status, _hosts(lost), _hosts(cause for cause in checks if cause.id == "ports")),
+        *_problems(status, _hosts(lost), checks),
         *declared,
         *_installed(certificates or {}, _hosts(declared), now),
         *_paths(cluster, facts),
     ]
-    if not disasters:  # the rest would be their symptoms
+    if not status.disasters:  # the rest would be their symptoms
         causes += _services(status, _hosts(causes))
         causes += _agents(status, _hosts(causes))
         causes += _health(cluster, status, _hosts(causes))
         causes += _orphans(status)
-    return [_with_command(cause) for cause in _merged(cluster, causes)]
+    return [_with_command(_in_inventory_order(cluster, cause)) for cause in merged(causes)]
 
 
 def effects(status: ClusterStatus) -> list[str]:
@@ -130,59 +110,43 @@ def installed_certificates(run: Run) -> dict[str, str]:
     return {name: base64.b64decode(text).decode(errors="replace") for name, text in encoded.items() if text}
 
 
-def _hosts(causes: Iterable[Cause]) -> set[str]:
+def _hosts(causes: Iterable[Problem]) -> set[str]:
     return {host for cause in causes for host in cause.hosts}
 
 
-def _with_command(cause: Cause) -> Cause:
+def _with_command(cause: Problem) -> Problem:
     command = COMMANDS.get(cause.id, "").format(hosts=",".join(cause.hosts[:SHOWN]))
     return replace(cause, fix="; ".join(filter(None, (cause.fix, command))))
 
 
-def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
+def _lost_data(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """ZooKeeper servers without the data that they had."""
     kept = any(server_data(cluster, host_facts).commits for host_facts in facts.values())
     for directory, names in zookeeper_members.emptied(cluster, facts).items():
         evidence = f"{directory} is empty" + ("; other servers have the data" if kept else "")
         fix = f"{BOOTSTRAP}, then mesosctl start-cluster" if kept else zookeeper_members.RESTORE
-        yield Cause(
-            id="zookeeper-data", what="ZooKeeper has lost its data", hosts=tuple(names), evidence=evidence, fix=fix
-        )
+        yield Problem("zookeeper-data", tuple(names), evidence, fix, title="ZooKeeper has lost its data")
 
 
-def _checks(findings: Iterable[CheckResult]) -> Iterator[Cause]:
-    errors = [finding for finding in findings if finding.severity is Severity.ERROR and finding.check in CHECKS]
-    titles = {"ssh": "unreachable", "sudo": "no root access", "clock-skew": "wrong clock", "ports": "port taken"}
-    titles |= {"node-ports": "blocked connections", "cgroups": "no control groups", "names": "names do not resolve"}
-    titles |= {"proxy": "the proxy refuses the login"}
-    for finding in sorted(errors, key=lambda finding: CHECKS.index(finding.check)):
-        yield Cause(
-            id=finding.check,
-            what=titles[finding.check],
-            hosts=(finding.host,),
-            evidence=finding.message,
-            fix=finding.fix,
-        )
+def _checks(findings: Iterable[Problem]) -> Iterator[Problem]:
+    errors = [finding for finding in findings if finding.severity is Severity.ERROR]
+    return (replace(error, title=title) for id, title in CHECKS.items() for error in errors if error.id == id)
 
 
-def _problems(status: ClusterStatus, explained: set[str], port_taken: set[str]) -> Iterator[Cause]:
+def _problems(status: ClusterStatus, explained: set[str], checks: Iterable[Problem]) -> Iterator[Problem]:
     """Full and missing disks, and services that keep exiting; not those that exit because of a disk or a port that is
     taken, or on hosts whose trouble is explained."""
+    failed = {(check.id, name) for check in checks for name in check.hosts}
     for host in status.hosts:
-        of_disks = [problem for problem in host.problems if problem.cause in (NO_SPACE, NOT_MOUNTED)]
+        of_disks = [problem for problem in host.problems if problem.id in (NO_SPACE, NOT_MOUNTED)]
         for problem in of_disks or ([] if host.host in explained else host.problems):
-            if host.host in port_taken and any(words in problem.message.lower() for words in PORT_TAKEN):
-                continue
-            if problem.cause in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED):
-                continue  # `work_causes` names it last, because it explains nothing else on the host
-            what, fix = PROBLEMS.get(problem.cause, "service keeps exiting"), problem.fix
-            if "Incompatible agent info" in problem.message:
-                what = "agent refuses its configuration"
-                fix = f"`{BOOTSTRAP}`, with the attributes, resources and port that it had before in the inventory"
-            yield Cause(id=problem.cause, what=what, hosts=(host.host,), evidence=problem.message, fix=fix)
+            # `work_causes` names these last, because they explain nothing else on the host.
+            comes_last = problem.id in (acme.CAUSE, set_aside.CAUSE, DOCKER_STOPPED)
+            if not comes_last and (problem.symptom_of, host.host) not in failed:
+                yield problem
 
 
-def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
+def _certificates(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """Of the certificates that this machine would install."""
     if cluster.secure:
         yield from _of_vault(cluster, now)
@@ -193,7 +157,7 @@ def _certificates(cluster: Cluster, now: datetime) -> Iterator[Cause]:
                 yield from _certificate(host.certificate, host.name, fix, now)
 
 
-def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Cause]:
+def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Problem]:
     """Certificates of a secured cluster that end, and changes of its security that were not finished."""
     stored = vault.read(ClusterState(cluster.state_dir))
     certified = stored.hosts if stored else {}
@@ -204,58 +168,50 @@ def _of_vault(cluster: Cluster, now: datetime) -> Iterator[Cause]:
             yield cause
     if cluster.moving:
         evidence = "the inventory has `secure: moving`: requests without a password are still accepted"
-        yield Cause(id="moving", what="not completely secured", hosts=(), evidence=evidence, fix="mesosctl secure")
+        yield Problem("moving", (), evidence, "mesosctl secure", title="not completely secured")
     if stored and stored.rotating:
         evidence = "passwords that are being replaced are still accepted"
         command = "mesosctl recover secrets" if stored.is_recovering else "mesosctl secure --rotate"
-        yield Cause(id="rotation", what="unfinished rotation", hosts=(), evidence=evidence, fix=command)
+        yield Problem("rotation", (), evidence, command, title="unfinished rotation")
 
 
-def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Cause]:
+def _installed(certificates: Mapping[str, str], explained: set[str], now: datetime) -> Iterator[Problem]:
     for name, pem in certificates.items():
         if name not in explained:
             yield from _certificate(pem, name, BOOTSTRAP, now)
 
 
-def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Cause]:
+def _certificate(pem: str, host: str, fix: str, now: datetime) -> Iterator[Problem]:
     try:
         end = x509.load_pem_x509_certificate(pem.encode()).not_valid_after_utc
     except ValueError as error:
-        yield Cause(id="certificate", what="invalid certificate", hosts=(host,), evidence=str(error), fix=fix)
+        yield Problem("certificate", (host,), str(error), fix, title="invalid certificate")
         return
     if cause := _ending(end, host, fix, now):
         yield cause
 
 
-def _ending(end: datetime, host: str, fix: str, now: datetime) -> Cause | None:
+def _ending(end: datetime, host: str, fix: str, now: datetime) -> Problem | None:
     if end - now > EXPIRES_SOON:
         return None
     what = "expired certificate" if end <= now else "certificate expires soon"
-    return Cause(id="certificate", what=what, hosts=(host,), evidence=f"valid until {end:%Y-%m-%d}", fix=fix)
+    return Problem("certificate", (host,), f"valid until {end:%Y-%m-%d}", fix, title=what)
 
 
-def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
+def _ensembles(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Servers that are configured for another ensemble than the inventory declares."""
     ensemble = {host.address.strip("[]") for host in cluster.with_role(Role.ZOOKEEPER)}
     split = {name: refusal for refusal in zookeeper_split.refusals(cluster, facts) for name in refusal.hosts}
     for name, host_facts in facts.items():
         peers = {peer.address.strip("[]") for peer in host_facts.zookeeper.peers.values()}
         if name in split:
-            yield Cause(
-                id="ensemble",
-                what="split from the ensemble",
-                hosts=(name,),
-                evidence=split[name].text,
-                fix=split[name].fix,
-            )
+            yield replace(split[name], id="ensemble", title="split from the ensemble")
         elif cluster.host(name).has(Role.ZOOKEEPER) and peers and peers != ensemble:
             evidence = f"zoo.cfg has the servers {_list(peers)}, the inventory {_list(ensemble)}"
-            yield Cause(
-                id="ensemble", what="configured for another ensemble", hosts=(name,), evidence=evidence, fix=BOOTSTRAP
-            )
+            yield Problem("ensemble", (name,), evidence, BOOTSTRAP, title="configured for another ensemble")
 
 
-def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
+def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Programs that keep their state, or look for the masters, at another path than the inventory declares."""
 
     def configured(role: Role) -> dict[str, Configured]:
@@ -276,70 +232,48 @@ def _paths(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Cause]:
                 fix = f"`{BOOTSTRAP} --accept {refusal}` gives up what is stored at {path}"
                 if not most_agree:
                     fix = f"if the cluster's state is there, set `{key}.zk_path: {path}` in the inventory; {fix}"
-                yield Cause(
-                    id="zk-path",
-                    what=what,
-                    hosts=(name,),
-                    evidence=f"{role} uses {path}, the inventory declares {declared}",
-                    fix=fix,
+                yield Problem(
+                    "zk-path", (name,), f"{role} uses {path}, the inventory declares {declared}", fix, title=what
                 )
     known = {"", cluster.mesos.zk_path, *(program.zk_path for program in configured(Role.MASTER).values())}
     for role in (Role.AGENT, Role.MARATHON):
         for name, program in configured(role).items():
             if program.masters_path not in known:
                 evidence = f"{role} looks for the masters at {program.masters_path}, not at {cluster.mesos.zk_path}"
-                yield Cause(id="zk-path", what=what, hosts=(name,), evidence=evidence, fix=BOOTSTRAP)
+                yield Problem("zk-path", (name,), evidence, BOOTSTRAP, title=what)
 
 
-def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
+def _agents(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Agents that run, and are not registered although a master leads."""
     masters = status.healths.get("masters")
     if not (isinstance(masters, Masters) and masters.leaders):
         return
     for host in status.hosts:
         standing = host.standings.get(Role.AGENT)
-        if standing and not standing.columns[0] and host.host not in explained:
+        if standing and not standing.state.works and host.host not in explained:
             evidence = f"it is running, but the leading master on {masters.leaders[0]} does not list it"
-            yield Cause(
-                id="unregistered", what="agent is not registered", hosts=(host.host,), evidence=evidence, fix=""
-            )
+            yield Problem("unregistered", (host.host,), evidence, title="agent is not registered")
 
 
-def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
+def _services(status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Services that do not run, on hosts without another problem."""
     for host in status.hosts:
         if host.host in explained:
             continue
         for service in host.services:
             if service.state == "missing":
-                yield Cause(
-                    id="not-installed",
-                    what=f"{service.name} is not installed",
-                    hosts=(host.host,),
-                    evidence="",
-                    fix=BOOTSTRAP,
-                )
+                yield Problem("not-installed", (host.host,), "", BOOTSTRAP, title=f"{service.name} is not installed")
             elif service.state != "active":
                 evidence = f"it is {service.state}"
-                yield Cause(
-                    id="stopped",
-                    what=f"{service.name} is not running",
-                    hosts=(host.host,),
-                    evidence=evidence,
-                    fix="mesosctl start-cluster",
+                yield Problem(
+                    "stopped", (host.host,), evidence, "mesosctl start-cluster", title=f"{service.name} is not running"
                 )
             elif not service.enabled:
                 evidence = "it would not start after a reboot"
-                yield Cause(
-                    id="disabled",
-                    what=f"{service.name} is disabled",
-                    hosts=(host.host,),
-                    evidence=evidence,
-                    fix=BOOTSTRAP,
-                )
+                yield Problem("disabled", (host.host,), evidence, BOOTSTRAP, title=f"{service.name} is disabled")
 
 
-def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Cause]:
+def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Iterator[Problem]:
     """Components that are not healthy although their hosts have no problem listed above."""
     unasked = frozenset(host.host for host in status.hosts if host.failure)
     for component in COMPONENTS:
@@ -352,12 +286,12 @@ def _health(cluster: Cluster, status: ClusterStatus, explained: set[str]) -> Ite
 
         description = health.describe(unasked)
         restart = f"mesosctl logs {component.service} shows why; mesosctl restart {component.service} restarts it"
-        yield Cause(
-            id=f"{component.role}-unhealthy",
-            what=f"{component.title} not healthy",
-            hosts=hosts,
-            evidence="; ".join(filter(None, (description.trouble, description.verdict, *description.details))),
-            fix=component.probe.fix(health) or restart,
+        yield Problem(
+            f"{component.role}-unhealthy",
+            hosts,
+            "; ".join(filter(None, (description.trouble, description.verdict, *description.details))),
+            component.probe.fix(health) or restart,
+            title=f"{component.title} not healthy",
         )
 
 
@@ -369,7 +303,7 @@ def _only_misses_agents(cluster: Cluster, health: Health, explained: set[str]) -
     return replace(health, agents=health.agents + len(absent)).healthy
 
 
-def _orphans(status: ClusterStatus) -> Iterator[Cause]:
+def _orphans(status: ClusterStatus) -> Iterator[Problem]:
     """Frameworks that are gone. Marathon is not among them while it is listed as a cause of its own."""
     masters, marathons = status.healths.get("masters"), status.healths.get("marathon")
     address = masters.address if isinstance(masters, Masters) else "MASTER"
@@ -386,26 +320,12 @@ def _orphans(status: ClusterStatus) -> Iterator[Cause]:
                 "start the framework again. Or end its tasks: for a Marathon that lost its state with `mesosctl "
                 f"recover without-backup --end-tasks`, for another framework with a POST to {address}/teardown"
             )
-            yield Cause(id="no-owner", what="tasks without an owner", hosts=(host.host,), evidence=evidence, fix=fix)
+            yield Problem("no-owner", (host.host,), evidence, fix, title="tasks without an owner")
 
 
-def _merged(cluster: Cluster, causes: Iterable[Cause]) -> list[Cause]:
-    """Merge the same cause on several hosts."""
-    hosts_by_cause: dict[tuple[str, str, str, str], list[str]] = {}
-    for cause in causes:
-        hosts = hosts_by_cause.setdefault((cause.id, cause.what, cause.evidence, cause.fix), [])
-        hosts += [host for host in cause.hosts if host not in hosts]
+def _in_inventory_order(cluster: Cluster, cause: Problem) -> Problem:
     order = {host.name: place for place, host in enumerate(cluster.hosts)}
-    return [
-        Cause(
-            id=id,
-            what=what,
-            hosts=tuple(sorted(hosts, key=lambda name: order.get(name, -1))),
-            evidence=evidence,
-            fix=fix,
-        )
-        for (id, what, evidence, fix), hosts in hosts_by_cause.items()
-    ]
+    return replace(cause, hosts=tuple(sorted(cause.hosts, key=lambda name: order.get(name, -1))))
 
 
 def _list(addresses: Iterable[str]) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import closing
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from mesosctl.clients import workloads
 from mesosctl.clients.apis import ClusterApis
@@ -16,7 +16,7 @@ from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_age
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.client_ways import ClientWays
-from mesosctl.inspection.doctor import Cause, diagnose, installed_certificates
+from mesosctl.inspection.doctor import diagnose, installed_certificates
 from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
@@ -27,7 +27,7 @@ from mesosctl.tasks.safety_checks import authority, identity
 @dataclass(frozen=True, slots=True)
 class Examination:
     status: ClusterStatus
-    causes: tuple[Cause, ...]
+    causes: tuple[Problem, ...]
     """Those that explain others come first."""
     probes: tuple[AgentProbe, ...]
     ways: ClientWays = field(default_factory=ClientWays)
@@ -80,25 +80,25 @@ def _crowded_out(cluster: Cluster, status: ClusterStatus) -> set[str]:
     return {id for id in waiting & current.keys() if is_crowded_out(current[id], agents)}
 
 
-def _hostnames(cluster: Cluster, causes: Sequence[Cause]) -> set[str]:
+def _hostnames(cluster: Cluster, causes: Sequence[Problem]) -> set[str]:
     """The hosts of these causes, also by the names under which their agents register."""
     names = {name for cause in causes for name in cause.hosts}
     return names | {agent_hostname(cluster, host) for host in cluster.hosts if host.name in names}
 
 
-def _cause(refusal: Problem) -> Cause:
+def _cause(refusal: Problem) -> Problem:
     if refusal.id == authority.CLUSTER_SECRETS:
-        return Cause("secrets", "missing secrets", refusal.hosts, refusal.text, refusal.fix)
-    return Cause("identity", "the inventory does not match the hosts", refusal.hosts, refusal.text, refusal.fix)
+        return replace(refusal, id="secrets", title="missing secrets")
+    return replace(refusal, id="identity", title="the inventory does not match the hosts")
 
 
-def _probes(run: Run, status: ClusterStatus, causes: Sequence[Cause]) -> list[AgentProbe]:
+def _probes(run: Run, status: ClusterStatus, causes: Sequence[Problem]) -> list[AgentProbe]:
     """Agents whose host has a known fault are left out: their probe would only wait, and then repeat it."""
     faulty = {host for cause in causes for host in cause.hosts}
     down = {host.host for host in status.hosts if host.failure}
     standings = {host.host: host.standings.get(Role.MASTER) for host in status.hosts}
     # A master that does not lead, or may be frozen, is not asked.
-    idle = {name for name, standing in standings.items() if standing and standing.columns[0] != "leader"}
+    idle = {name for name, standing in standings.items() if standing and not standing.state.leads}
     masters = [host for host in run.cluster.with_role(Role.MASTER) if host.name not in down | idle]
     marathons = [host for host in run.cluster.with_role(Role.MARATHON) if host.name not in down]
     agents = [host for host in run.hosts if host.has(Role.AGENT)]

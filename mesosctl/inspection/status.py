@@ -6,23 +6,22 @@ Fields of `systemctl show`: systemctl(1), org.freedesktop.systemd1(5).
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any
 
 from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.engine.deep_facts import data_folders
-from mesosctl.engine.failure_causes import NO_SPACE, failure_of, why_exiting
+from mesosctl.engine.failure_causes import NO_SPACE, why_exiting
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters
-from mesosctl.inspection.disasters import Disaster
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.polling import wait_until
 from mesosctl.problems import Problem
-from mesosctl.report import HostFailure
+from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import without_comments
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
@@ -50,7 +49,7 @@ class ClusterStatus:
     all of its hosts were asked."""
     out_of_date: Problem | None = None
     """What this control machine lacks."""
-    disasters: tuple[Disaster, ...] = ()
+    disasters: tuple[Problem, ...] = ()
     """Empty unless `with_disasters` has looked for them."""
 
     @property
@@ -69,7 +68,7 @@ class ClusterStatus:
         marathons = self.healths.get("marathon")
         return marathons.troubled if isinstance(marathons, Marathons) else ()
 
-    def expiry_notices(self, cluster: Cluster) -> list[certificate_expiry.ExpiryNotice]:
+    def expiry_notices(self, cluster: Cluster) -> list[Problem]:
         return certificate_expiry.notices(cluster, {host.host: host.certificates for host in self.hosts})
 
     @property
@@ -81,7 +80,7 @@ class ClusterStatus:
         """As JSON: `hosts`, and the health of each component."""
         return {
             "hosts": [_document(host) for host in self.hosts],
-            "disasters": [asdict(disaster) for disaster in self.disasters],
+            "disasters": [as_cause(disaster) for disaster in self.disasters],
             **{key: asdict(health) if health else None for key, health in self.healths.items()},
             "out_of_date": {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
             if self.out_of_date
@@ -94,8 +93,8 @@ def works(host: HostStatus) -> bool:
     return (
         not host.failure
         and all(service.state == "active" and service.enabled for service in host.services)
-        and all(standing.columns[0] for standing in host.standings.values())
-        and all(problem.cause != interpreter.PYTHON_REPLACED for problem in host.problems)
+        and all(standing.state.works for standing in host.standings.values())
+        and all(problem.id != interpreter.PYTHON_REPLACED for problem in host.problems)
         and all(certificate.until > time.time() for certificate in host.certificates)
     )
 
@@ -121,7 +120,7 @@ def _document(host: HostStatus) -> dict[str, Any]:
         "former_version": host.former_version,
         **said,
         "failure": asdict(host.failure) if host.failure else None,
-        "problems": [asdict(problem) for problem in host.problems],
+        "problems": [as_failure(problem) for problem in host.problems],
         "certificates": [asdict(certificate) for certificate in host.certificates],
     }
 
@@ -189,13 +188,14 @@ def read(answer: PrintedValues, host: Host, mask: Callable[[str], str] = str) ->
         former_version=(answer.first("former") or UNKNOWN_VERSION) if answer.all("former") else "",
         certificates=certificate_expiry.read(answer.all("certificates")),
     )
-    return replace(host_status, problems=tuple(_problems(answer, host_status, mask)))
+    problems = (replace(problem, hosts=(host.name,)) for problem in _problems(answer, host_status, mask))
+    return replace(host_status, problems=tuple(problems))
 
 
-def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[HostFailure]:
+def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[str], str]) -> Iterator[Problem]:
     for free, path in answer.pairs("disk"):
         if int(free) < FULL_KIB:
-            yield HostFailure(cause=NO_SPACE, message=f"{int(free) // 1024} MB free in {path}", fix=MAKE_ROOM)
+            yield Problem(NO_SPACE, (), f"{int(free) // 1024} MB free in {path}", MAKE_ROOM, title="full disk")
     if python := answer.first("python_replaced"):
         yield interpreter.failure(python)
         return  # the reason why services exit
@@ -204,16 +204,29 @@ def _problems(answer: PrintedValues, host_status: HostStatus, mask: Callable[[st
             yield from component.probe.problems(standing)
     for service in answer.all("stopped"):
         message = f"service {service}: its process was stopped by a signal (SIGSTOP), although it appears to be running"
-        yield HostFailure(cause="stopped", message=message, fix=f"resume it: systemctl kill --signal=CONT {service}")
+        fix = f"resume it: mesosctl exec --limit {host_status.host} -- systemctl kill --signal=CONT {service}"
+        yield Problem("stopped", (), message, fix, title="service is suspended")
     roles = {component.service: component.role for component in COMPONENTS}
     complaints = answer.pairs("complaint")
     for service in answer.all("exits"):
         standing = host_status.standings.get(roles[service])
-        if standing and standing.columns[0]:
+        if standing and standing.state.works:
             continue  # it was restarted a moment ago, and works now
-        error = why_exiting(host_status.host, service, [line for name, line in complaints if name == service])
-        failure = failure_of(error, mask)
-        yield replace(failure, fix=MAKE_ROOM) if failure.cause == NO_SPACE else failure
+        yield _exiting(host_status.host, service, [mask(line) for name, line in complaints if name == service])
+
+
+def _exiting(host: str, service: str, log: Sequence[str]) -> Problem:
+    """The problem of a service that keeps exiting. Apache's programs give their reasons only in their logs."""
+    error = why_exiting(host, service, log)
+    problem = Problem(error.cause, (), error.what, error.fix or "", title="service keeps exiting")
+    if error.cause == NO_SPACE:
+        return replace(problem, title="full disk", fix=MAKE_ROOM)
+    if any("Incompatible agent info" in line for line in log):
+        fix = "`mesosctl bootstrap`, with the attributes, resources and port that it had before in the inventory"
+        return replace(problem, title="agent refuses its configuration", fix=fix)
+    if any("address already in use" in line.lower() for line in log):
+        return replace(problem, symptom_of="ports")
+    return problem
 
 
 def _state(name: str, text: str, uptime: float) -> ServiceState:

@@ -6,16 +6,16 @@ An app that is itself at fault is only listed, and the cluster counts as healthy
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import Cause
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.marathon_model.answers.diagnosis import AppStatus
 from mesosctl.marathon_model.answers.serving import UrlReason
 from mesosctl.model import Cluster, Role
-from mesosctl.model.expiry import AUTHORITY
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import set_aside
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress import acme
@@ -39,25 +39,26 @@ def drained(status: ClusterStatus) -> tuple[str, ...]:
     return (*masters.drained, *masters.draining) if isinstance(masters, Masters) else ()
 
 
-def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
+def of_apps(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     """Agents that apps wait for, although nothing is wrong with their hosts."""
     agents = {name for host in cluster.with_role(Role.AGENT) for name in (host.name, host.address)}
     bound = [app for app in status.troubled if app.cause == "volume"]
     homeless = [app for app in status.troubled if app.cause in _LACKS_AGENTS]
     for host in sorted({host for app in bound for host in app.hosts}):
-        apps = _evidence([app for app in bound if host in app.hosts])
+        apps = [app for app in bound if host in app.hosts]
         if host in drained(status):
-            yield Cause("drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}")
+            yield _of_apps(
+                "drained-volume", "a drained agent holds a volume", (host,), apps, f"mesosctl undrain {host}"
+            )
         elif host not in agents:
-            first = next(app for app in bound if host in app.hosts)
-            fix = f"if the host still has its data, add it to the inventory again; {_give_up(first)}"
-            yield Cause("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
+            fix = f"if the host still has its data, add it to the inventory again; {_give_up(apps[0])}"
+            yield _of_apps("lost-volume", "a volume is outside the cluster", (host,), apps, fix)
     if homeless and (hosts := drained(status)):
         fix = f"if the maintenance is over: {'; '.join(f'mesosctl undrain {host}' for host in hosts[:SHOWN])}"
-        yield Cause("drained", "apps wait while an agent is drained", hosts, _evidence(homeless), fix)
+        yield _of_apps("drained", "apps wait while an agent is drained", hosts, homeless, fix)
 
 
-def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Cause]:
+def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatus) -> Iterator[Problem]:
     """Agents that accept containers without an engine to run them. The probe does not notice that.
 
     An engine that mesosctl does not manage may be stopped on purpose, so it counts only once a launch has failed there.
@@ -73,19 +74,21 @@ def of_docker(cluster: Cluster, facts: Mapping[str, Facts], status: ClusterStatu
             hosts.append(host.name)
     if hosts:
         fix = f"mesosctl exec --limit {','.join(hosts[:SHOWN])} -- systemctl start docker"
-        yield Cause("docker-stopped", "Docker is not running", tuple(hosts), "no app with an image starts there", fix)
+        yield Problem(
+            "docker-stopped", tuple(hosts), "no app with an image starts there", fix, title="Docker is not running"
+        )
 
 
-def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Cause]:
+def of_cut_off_agents(status: ClusterStatus, explained: Collection[str]) -> Iterator[Problem]:
     """Agents whose tasks Marathon still counts, although the master cannot reach them."""
     states = (host.standings.get(Role.MASTER) for host in status.hosts)
     names = (name for state in states if isinstance(state, MasterState) for name in state.cut_off)
     if hosts := tuple(name for name in dict.fromkeys(names) if name not in explained):
         evidence = "it is not connected to the master, so its tasks can be neither seen nor stopped"
-        yield Cause("cut-off", "tasks on an agent that is cut off", hosts, evidence, _reconnect(hosts[0]))
+        yield Problem("cut-off", hosts, evidence, _reconnect(hosts[0]), title="tasks on an agent that is cut off")
 
 
-def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Cause]:
+def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collection[str] = ()) -> Iterator[Problem]:
     """Correct apps that cannot run, in a cluster where nothing else seems wrong.
 
     `crowded_out` are the ids of those that lack resources only because other tasks have them.
@@ -97,29 +100,29 @@ def of_stuck_apps(cluster: Cluster, status: ClusterStatus, crowded_out: Collecti
         if lacks_secrets or is_blameless or app.id in crowded_out:
             by_cause.setdefault(app.cause, []).append(app)
     for cause, apps in by_cause.items():
-        hosts, evidence = tuple(sorted({host for app in apps for host in app.hosts})), _evidence(apps)
+        hosts = tuple(sorted({host for app in apps for host in app.hosts}))
         match cause:
             case "volume":
                 fix = f"`mesosctl volume list` shows whether the agent has it in its trash; {_give_up(apps[0])}"
-                yield Cause("missing-volume", "an agent does not offer a volume", hosts, evidence, fix)
+                yield _of_apps("missing-volume", "an agent does not offer a volume", hosts, apps, fix)
             case "unreachable":
                 fix = _reconnect(hosts[0] if hosts else "HOST")
-                yield Cause("cut-off", "tasks on an agent that is cut off", hosts, evidence, fix)
+                yield _of_apps("cut-off", "tasks on an agent that is cut off", hosts, apps, fix)
             case "secret":
                 fix = "set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
-                yield Cause("secrets-off", "apps need secrets, which are turned off", hosts, evidence, fix)
+                yield _of_apps("secrets-off", "apps need secrets, which are turned off", hosts, apps, fix)
             case "held":
                 fix = "wait for that command; if it was interrupted, run it again"
-                yield Cause("held", "an instance is held stopped", hosts, evidence, fix)
+                yield _of_apps("held", "an instance is held stopped", hosts, apps, fix)
             case "no-offers":
                 fix = "add an agent, or scale other apps down"
-                yield Cause("full", "all agents are full", hosts, evidence, fix)
+                yield _of_apps("full", "all agents are full", hosts, apps, fix)
             case "resources":
                 fix = "add an agent, or scale other apps down"
-                yield Cause("full", "the agents that are large enough are full", hosts, evidence, fix)
+                yield _of_apps("full", "the agents that are large enough are full", hosts, apps, fix)
             case _:
                 fix = f"mesosctl app show {apps[0].id}"
-                yield Cause("apps-stuck", "correct apps cannot work", hosts, evidence, fix)
+                yield _of_apps("apps-stuck", "correct apps cannot work", hosts, apps, fix)
 
 
 def _give_up(app: AppDiagnosis) -> str:
@@ -136,7 +139,7 @@ def _reconnect(host: str) -> str:
     )
 
 
-def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Cause]:
+def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Problem]:
     """One cause for each way in which probes have failed."""
     failed: dict[ProbeVerdict, list[AgentProbe]] = {}
     for probe in probes:
@@ -153,10 +156,12 @@ def of_probes(probes: Iterable[AgentProbe]) -> Iterator[Cause]:
         elif verdict is ProbeVerdict.PORT:
             what = "a firewall blocks the tasks' ports"
             fix = "open the agent's port range (by default 31000-32000) for Marathon's hosts, which check the tasks"
-        yield Cause(verdict, what, hosts, "\n".join(f"{probe.host}: {probe.message}" for probe in alike[:SHOWN]), fix)
+        yield Problem(
+            verdict, hosts, "\n".join(f"{probe.host}: {probe.message}" for probe in alike[:SHOWN]), fix, title=what
+        )
 
 
-def repeats_probes(cause: Cause, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
+def repeats_probes(cause: Problem, cluster: Cluster, facts: Mapping[str, Facts], probes: Iterable[AgentProbe]) -> bool:
     """Whether its hosts only miss the tasks' ports that the probes found blocked. Those name the host to repair."""
     if cause.id != "node-ports":
         return False
@@ -171,33 +176,32 @@ def repeats_probes(cause: Cause, cluster: Cluster, facts: Mapping[str, Facts], p
     return bool(blocked)
 
 
-def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Cause]:
+def of_authority(cluster: Cluster, status: ClusterStatus) -> Iterator[Problem]:
     for notice in status.expiry_notices(cluster):
-        if notice.kind == AUTHORITY and notice.expired:
-            yield Cause("authority", "expired certificate authority", notice.hosts, notice.message, notice.fix)
+        if notice.id == "authority" and notice.severity is Severity.ERROR:
+            yield replace(notice, title="expired certificate authority")
 
 
-def of_acme(status: ClusterStatus) -> Iterator[Cause]:
+def of_acme(status: ClusterStatus) -> Iterator[Problem]:
     """Failed orders of certificates, one cause for each fix."""
     by_fix: dict[str, list[tuple[str, str]]] = {}
     for host in status.hosts:
         for problem in host.problems:
-            if problem.cause == acme.CAUSE:
-                by_fix.setdefault(problem.fix, []).append((host.host, problem.message))
+            if problem.id == acme.CAUSE:
+                by_fix.setdefault(problem.fix, []).append((host.host, problem.text))
     for fix, failures in by_fix.items():
         hosts = tuple(dict.fromkeys(host for host, _ in failures))
         evidence = "\n".join(f"{host}: {message}" for host, message in failures[:SHOWN])
-        yield Cause(acme.CAUSE, "failed certificate orders", hosts, evidence, fix)
+        yield Problem(acme.CAUSE, hosts, evidence, fix, title="failed certificate orders")
 
 
-def of_set_aside(status: ClusterStatus) -> Iterator[Cause]:
+def of_set_aside(status: ClusterStatus) -> Iterator[Problem]:
     """Stored items that a server works without."""
-    for host in status.hosts:
-        for problem in host.problems:
-            if problem.cause == set_aside.CAUSE:
-                yield Cause(set_aside.CAUSE, "a stored item is set aside", (host.host,), problem.message, problem.fix)
+    return (problem for host in status.hosts for problem in host.problems if problem.id == set_aside.CAUSE)
 
 
-def _evidence(apps: Sequence[AppDiagnosis]) -> str:
+def _of_apps(id: str, title: str, hosts: tuple[str, ...], apps: Sequence[AppDiagnosis], fix: str) -> Problem:
+    """A cause whose evidence is what Marathon says of some apps."""
     more = [f"and {len(apps) - SHOWN} more"] if len(apps) > SHOWN else []
-    return "\n".join([*(f"{app.id} is {app.status}: {app.message}" for app in apps[:SHOWN]), *more])
+    evidence = "\n".join([*(f"{app.id} is {app.status}: {app.message}" for app in apps[:SHOWN]), *more])
+    return Problem(id, hosts, evidence, fix, title=title, apps=tuple(app.id for app in apps))

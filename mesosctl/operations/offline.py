@@ -30,11 +30,10 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import package_removals
 from mesosctl.operations.workflow import IMAGES, PARTS
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
 from mesosctl.tasks import apt_key
@@ -172,19 +171,20 @@ class BundleSource:
         if installs:
             self._provide_runtimes(run)
 
-    def finding(self, result: CheckResult) -> CheckResult:
+    def finding(self, result: Problem) -> Problem:
         """A result of the preflight check, where packages come from the bundle."""
-        if result.check != "package-source":
+        if result.id != "package-source":
             return result
-        if problems := self.problems.get(result.host):
-            fix = MIRROR if result.host in self._need_mirror else "make another bundle: mesosctl bundle create"
+        [host] = result.hosts
+        if problems := self.problems.get(host):
+            fix = MIRROR if host in self._need_mirror else "make another bundle: mesosctl bundle create"
             return replace(
                 result,
                 severity=Severity.ERROR,
-                message=f"the bundle does not match this host: {'; '.join(problems)}",
+                text=f"the bundle does not match this host: {'; '.join(problems)}",
                 fix=fix,
             )
-        return replace(result, severity=Severity.OK, message="the bundle has all packages", fix="")
+        return replace(result, severity=Severity.OK, text="the bundle has all packages", fix="")
 
     def steps(self, steps: Sequence[Step]) -> list[Step]:
         """The same steps with the bundle as package source, the upload before them and the images after them."""

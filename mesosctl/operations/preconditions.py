@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection import disasters
@@ -75,13 +76,13 @@ def quorum_without(leaving: str) -> Precondition:
 def data_intact(context: Context) -> None:
     """ZooKeeper must have the state of the Marathon whose tasks run. `bootstrap --accept` overrides that."""
     if loss := disasters.lost_data(context.cluster, context.facts):
-        refuse([loss.refusal(may_be_accepted=True)], context.accepted)
+        refuse([replace(loss, may_be_accepted=True)], context.accepted)
 
 
 def no_disaster(context: Context) -> None:
     """Services that are started without ZooKeeper's data or quorum would only be waited for in vain."""
     diagnosed = disasters.diagnose(context.cluster, context.facts, context.ledger.unreachable)
-    refuse(disaster.refusal() for disaster in diagnosed)
+    refuse(diagnosed)
 
 
 def _silent(context: Context, hosts: Sequence[Host]) -> list[str]:

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.inspection import proxy_trial
-from mesosctl.inspection.check import CHECKS, CheckResult, proxy, safety
+from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.operations import package_removals
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.workflow import steps_for
-from mesosctl.problems import Problem, Severity
+from mesosctl.problems import Problem, Severity, merged
 from mesosctl.tasks.identity import servers
-from mesosctl.text import host_list, plural
+from mesosctl.text import plural
 
-LEFT_TO_THE_RUN = (safety.ID, "lock", "proxy-override")
+LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override")
 """`bootstrap` looks after these itself. The lock that the check would find is its own."""
 INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 """Their warnings announce what `bootstrap` is about to do, and its plan lists that."""
@@ -25,7 +25,7 @@ INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
 
 @dataclass(frozen=True, slots=True)
 class Preflight:
-    results: Sequence[CheckResult]
+    results: Sequence[Problem]
     facts: Mapping[str, Facts]
 
 
@@ -54,21 +54,17 @@ def new_hosts_are_fit(context: Context) -> None:
     if not new_hosts:
         return
     _try_proxy_login(context)
-    results = [
+    results = merged(
         result
         for result in check_hosts(context).results
-        if result.host in (*new_hosts, "") and result.check not in LEFT_TO_THE_RUN
-    ]
-    for hosts, warning in _grouped(results, Severity.WARNING):
-        if warning.check not in INSTALLED_BY_BOOTSTRAP:
+        if all(name in new_hosts for name in result.hosts) and check_of(result) not in LEFT_TO_THE_RUN
+    )
+    results.sort(key=lambda result: CHECKS.index(result.id))
+    for warning in results:
+        if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
-            context.events.warn(
-                f"warning: {host_list(hosts, 60) or 'the cluster'}: {warning.message} [{warning.check}]{advice}"
-            )
-    errors = [
-        Problem(id=error.check, hosts=hosts, text=error.message, fix=error.fix, may_be_accepted=True)
-        for hosts, error in _grouped(results, Severity.ERROR)
-    ]
+            context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
+    errors = [replace(result, may_be_accepted=True) for result in results if result.severity is Severity.ERROR]
     refuse(errors, context.accepted)
     verdict = "failed, and were accepted" if errors else "passed"
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
@@ -94,14 +90,3 @@ def _new_hosts(context: Context) -> list[str]:
     if not installed:
         return selected
     return [name for name in selected if name in context.facts and name not in installed]
-
-
-def _grouped(results: Sequence[CheckResult], severity: Severity) -> Iterator[tuple[tuple[str, ...], CheckResult]]:
-    """Each distinct result after the list of its hosts, in the order of the checks."""
-    for check in CHECKS:
-        alike: dict[tuple[str, str], list[CheckResult]] = {}
-        for result in results:
-            if result.check == check and result.severity is severity:
-                alike.setdefault((result.message, result.fix), []).append(result)
-        for group in alike.values():
-            yield tuple(result.host for result in group if result.host), group[0]

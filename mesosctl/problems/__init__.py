@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from dataclasses import KW_ONLY
+from collections.abc import Iterable
+from dataclasses import KW_ONLY, replace
 from enum import StrEnum
 
 from mesosctl.frozen import frozen
@@ -32,11 +33,15 @@ class Problem:
     fix: str = ""
     """The way out that loses nothing. It names a command wherever there is one."""
     _: KW_ONLY
+    title: str = ""
+    """A few words that head the text in `doctor`, which then is the evidence for them."""
     apps: tuple[str, ...] = ()
     """The ids of the apps, pods and jobs that the text is about."""
     severity: Severity = Severity.ERROR
     may_be_accepted: bool = False
     """Whether `--accept` lets an operation continue despite the problem."""
+    symptom_of: str = ""
+    """The id of a problem that explains this one, if the same host has it."""
 
     @property
     def where(self) -> str:
@@ -44,4 +49,12 @@ class Problem:
         return ", ".join(self.hosts) if len(self.hosts) <= SHOWN else host_list(self.hosts, 60)
 
     def __str__(self) -> str:
-        return f"{self.where}: {self.text}" if self.hosts else self.text
+        return ": ".join(filter(None, (self.where, self.title, self.text)))
+
+
+def merged(problems: Iterable[Problem]) -> list[Problem]:
+    """Merge the problems that differ only in their hosts, and keep the order."""
+    hosts: dict[Problem, list[str]] = {}
+    for problem in problems:
+        hosts.setdefault(replace(problem, hosts=()), []).extend(problem.hosts)
+    return [replace(problem, hosts=tuple(dict.fromkeys(names))) for problem, names in hosts.items()]

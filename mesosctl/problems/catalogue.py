@@ -23,7 +23,9 @@ from mesosctl.problems.ids import (
 )
 
 _SUBJECTS = (preflight, identity, hosts, zookeeper, masters, agents, services, apps, recovery, connections, runs)
-DECLARATIONS = tuple(row for kind in IdKind for subject in _SUBJECTS for row in subject.IDS if row.kind is kind)
+DECLARATIONS: tuple[Declaration, ...] = tuple(
+    row for kind in IdKind for subject in _SUBJECTS for row in subject.IDS if row.kind is kind
+)
 """In the order of the manual: by kind, and then by subject."""
 _CANONICAL = {alias: row.ids[0] for row in DECLARATIONS for alias in row.aliases}
 _KNOWN = {id for row in DECLARATIONS for id in (*row.ids, *row.aliases)}

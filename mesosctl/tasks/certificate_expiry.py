@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Role
 from mesosctl.model.expiry import AUTHORITY, HOST, INGRESS, Expiry
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates.filters import sh
@@ -27,17 +27,6 @@ for _file in /etc/mesos-ingress/*.pem; do
 done
 """
 _PEM = re.compile(r"-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
-
-
-@frozen()
-class ExpiryNotice:
-    """Certificates of one kind that have expired, or will soon."""
-
-    kind: str
-    hosts: tuple[str, ...]
-    expired: bool
-    message: str
-    fix: str
 
 
 def question(cluster: Cluster) -> str:
@@ -90,9 +79,7 @@ def _of_chain(chain: str) -> Iterator[Expiry]:
         yield Expiry(AUTHORITY, int(signed.not_valid_after_utc.timestamp()))
 
 
-def notices(
-    cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None
-) -> list[ExpiryNotice]:
+def notices(cluster: Cluster, of_host: Mapping[str, Iterable[Expiry]], now: datetime | None = None) -> list[Problem]:
     """One for each kind of certificate that ends within `NOTICE` on any host; the authority comes first."""
     now, result = now or datetime.now(UTC), []
     for kind, subject, notice in (
@@ -112,11 +99,9 @@ def notices(
         when = "expired" if expired else f"expires in {plural((first - now).days, 'day')},"
         hosts = tuple(host for host in ends if host in expired or not expired)
         message = f"{subject} {when} on {first:%Y-%m-%d}"
-        result.append(
-            ExpiryNotice(
-                kind=kind, hosts=hosts, expired=bool(expired), message=message, fix=_fix(cluster, kind, expired)
-            )
-        )
+        id = "authority" if kind == AUTHORITY else "certificate"
+        severity = Severity.ERROR if expired else Severity.WARNING
+        result.append(Problem(id, hosts, message, _fix(cluster, kind, expired), severity=severity))
     return result
 
 

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import asdict
+from typing import Any
 
 import msgspec
 
 from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
+from mesosctl.problems.documents import as_failure
 from mesosctl.tasks.local_http import unpacked
 from mesosctl.text import printable
 
@@ -23,9 +26,14 @@ def read(word: str) -> tuple[SetAside, ...]:
         return ()
 
 
-def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[HostFailure]:
+def problems(items: Iterable[SetAside], fix: Callable[[SetAside], str]) -> Iterator[Problem]:
     """`fix` says how to repair or delete an item."""
     for item in items:
         name = item.id if len(item.id) <= _SHOWN_CHARACTERS else f"{item.id[:_SHOWN_CHARACTERS]}…"
         message = printable(f"the {item.kind} {name} is set aside: {item.reason}")
-        yield HostFailure(cause=CAUSE, message=message, fix=printable(fix(item)))
+        yield Problem(CAUSE, (), message, printable(fix(item)), title="a stored item is set aside")
+
+
+def document(state: Any) -> dict[str, Any]:
+    """The JSON document of a server's state that has such problems in `set_aside`."""
+    return {**asdict(state), "set_aside": [as_failure(problem) for problem in state.set_aside]}

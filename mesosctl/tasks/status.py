@@ -4,23 +4,52 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import asdict, field
+from enum import StrEnum
 from typing import Any, ClassVar, Protocol
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.expiry import Expiry
+from mesosctl.problems import Problem
 from mesosctl.report import HostFailure
 from mesosctl.text import plural
 
 
-class Standing(Protocol):
-    """The state of a service as it reports it: whether it leads, follows, is registered …"""
+class RoleState(StrEnum):
+    """The part that a service plays in the cluster. The values are the words in the column MODE of `status`."""
+
+    NONE = "none"
+    """It does not do its work, or reports something that is not known to mean that it does."""
+    LEADER = "leader"
+    STANDALONE = "standalone"
+    FOLLOWER = "follower"
+    OBSERVER = "observer"
+    READ_ONLY = "read-only"
+    """A ZooKeeper server that is cut off from its quorum, and still answers reads."""
+    REGISTERED = "registered"
+    SERVING = "serving"
+    RESOLVING = "resolving"
+    READY = "ready"
+
+    @classmethod
+    def _missing_(cls, value: object) -> RoleState:
+        return cls.NONE
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        """The last columns of `status`. The first one is its state (leader, registered …), or "" while it does not
-        work."""
+    def works(self) -> bool:
+        return self not in (RoleState.NONE, RoleState.READ_ONLY)
+
+    @property
+    def leads(self) -> bool:
+        return self in (RoleState.LEADER, RoleState.STANDALONE)
+
+
+class Standing(Protocol):
+    """What a service reports about itself."""
+
+    @property
+    def state(self) -> RoleState: ...
 
 
 class Health(Protocol):
@@ -86,7 +115,7 @@ class HostStatus:
     former_version: str = ""
     """The version that `rollback` would restore, "" if there is no upgrade to undo."""
     failure: HostFailure | None = None
-    problems: tuple[HostFailure, ...] = ()
+    problems: tuple[Problem, ...] = ()
     """Problems that stop its services now or soon: full disks, stopped processes, and the reasons why services keep
     exiting."""
     certificates: tuple[Expiry, ...] = ()
@@ -111,8 +140,8 @@ class Probe:
     """Whether a bad `Health` only follows from that of another component, so that `doctor` does not name it."""
     fix: Callable[[Any], str] = lambda health: ""
     """What `doctor` advises for a bad `Health`; "" to read the log and restart the service."""
-    problems: Callable[[Any], Iterable[HostFailure]] = lambda standing: ()
-    """What a `Standing` shows to be wrong with a running service."""
+    problems: Callable[[Any], Iterable[Problem]] = lambda standing: ()
+    """What a `Standing` shows to be wrong with a running service. The caller fills in the host."""
     document: Callable[[Any], Any] = asdict
     """A `Standing` as JSON."""
 
@@ -138,11 +167,11 @@ class Members:
 def members(role: Role, hosts: Mapping[str, HostStatus]) -> Members:
     """Sort members into leaders and followers, by their own reports."""
     known = {name: host.standings.get(role) for name, host in hosts.items()}
-    words = {name: standing.columns[0] if standing else "" for name, standing in known.items()}
+    states = {name: standing.state if standing else RoleState.NONE for name, standing in known.items()}
     return Members(
-        leaders=tuple(name for name, word in words.items() if word in ("leader", "standalone")),
-        followers=tuple(name for name, word in words.items() if word in ("follower", "observer")),
-        missing=tuple(name for name, word in words.items() if not word),
+        leaders=tuple(name for name, state in states.items() if state.leads),
+        followers=tuple(name for name, state in states.items() if state.works and not state.leads),
+        missing=tuple(name for name, state in states.items() if not state.works),
     )
 
 

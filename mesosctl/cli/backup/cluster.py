@@ -132,7 +132,7 @@ def _cluster_data(session: Session, *, dry_run: bool) -> Data:
         with session.run("backup") as run:
             run.gather()
         if loss := lost_data(session.cluster, run.facts):
-            refuse([loss.refusal()])
+            refuse([loss])
     if not dry_run:  # another control machine may have changed the users
         users.keep(replace(session.cluster, users=current_users(session.context)))
         secret_keys.fetch(session.context, data)

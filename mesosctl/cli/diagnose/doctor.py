@@ -1,7 +1,7 @@
 """`mesosctl doctor`: why the cluster is not healthy.
 
-The JSON document: {"cluster": name, "healthy": bool, "causes": [Cause], "effects": [text], "apps": [AppDiagnosis],
-"probes": [AgentProbe], "clients": ClientWays} with the fields of those classes.
+The JSON document: {"cluster": name, "healthy": bool, "causes": [cause], "effects": [text], "apps": [AppDiagnosis],
+"probes": [AgentProbe], "clients": ClientWays} with the fields of those classes, and of `as_cause`.
 """
 
 from __future__ import annotations
@@ -19,11 +19,13 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.agent_probes import ProbeVerdict
 from mesosctl.inspection.client_ways import ClientWays
-from mesosctl.inspection.doctor import Cause, effects
+from mesosctl.inspection.doctor import effects
 from mesosctl.inspection.doctor_run import Examination, examine
 from mesosctl.inspection.probe_clients import NameResult
 from mesosctl.inspection.work_causes import drained
 from mesosctl.model import Cluster
+from mesosctl.problems import Problem
+from mesosctl.problems.documents import as_cause
 from mesosctl.text import host_list, plural
 
 
@@ -48,7 +50,7 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
         document = {
             "cluster": session.cluster.name,
             "healthy": result.healthy,
-            "causes": [asdict(cause) for cause in result.causes],
+            "causes": [as_cause(cause) for cause in result.causes],
             "effects": effects(result.status),
             "apps": [asdict(app) for app in result.status.troubled],
             "probes": [asdict(probe) for probe in result.probes],
@@ -93,10 +95,10 @@ def _client_lines(ways: ClientWays) -> Iterator[str]:
         yield f"Names: {what} worked for command tasks on {plural(commands, 'agent')}, for containers on {containers}"
 
 
-def _show(number: int, cause: Cause) -> None:
+def _show(number: int, cause: Problem) -> None:
     where = host_list(filter(None, cause.hosts), 60)
-    click.echo(f"{number}. {click.style(cause.what, fg='red', bold=True)}{f' on {where}' if where else ''}")
-    for line in cause.evidence.splitlines():
+    click.echo(f"{number}. {click.style(cause.title, fg='red', bold=True)}{f' on {where}' if where else ''}")
+    for line in cause.text.splitlines():
         click.echo(wrapped(f"   {line}", 3))
     if cause.fix:
         click.echo(wrapped(f"   → {cause.fix}", 5))

@@ -9,6 +9,7 @@ import click
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.marathon_model.answers.diagnosis import TROUBLED
 from mesosctl.model import Cluster
+from mesosctl.problems import Severity
 from mesosctl.text import host_list
 
 MOST_APPS = 20
@@ -30,6 +31,6 @@ def app_lines(status: ClusterStatus) -> Iterator[str]:
 
 def certificate_lines(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
     for notice in status.expiry_notices(cluster):
-        message = click.style(notice.message, fg="red" if notice.expired else "yellow")
+        message = click.style(notice.text, fg="red" if notice.severity is Severity.ERROR else "yellow")
         yield f"Certificates on {host_list(notice.hosts, 40)}: {message}"
         yield f"  → {notice.fix}"

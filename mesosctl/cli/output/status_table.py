@@ -14,15 +14,13 @@ from mesosctl.inspection.status import ClusterStatus
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem, merged
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
+from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.text import duration, host_list, plural
 
-NONE = "none"
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
-WIDTHS = (12, 0)
-"""Widths of the last columns: mode and clients."""
 DOWN = ("unreachable", "refused", "timeout", "connection-lost")
 """After any other failure, such as a missing password, the host may be perfectly well."""
 
@@ -70,23 +68,23 @@ def _mode(host: HostStatus, service: str) -> str:
     )
     if not standing:
         return ""
-    first, *others = standing.columns
-    text = "".join(f"{cell:<{width}}" for cell, width in zip((first or NONE, *others), WIDTHS, strict=False))
-    return text if first else text.replace(NONE, click.style(NONE, fg="red"), 1)
+    state = standing.state
+    clients = str(standing.connections) if isinstance(standing, ZooKeeperMember) else ""
+    return (state if state.works else click.style(state, fg="red")) + " " * (12 - len(state)) + clients
 
 
 def _failures(hosts: tuple[HostStatus, ...]) -> Iterator[str]:
-    alike: dict[HostFailure, list[str]] = {}
+    problems: list[Problem] = []
     for host in hosts:
-        for failure in (*([host.failure] if host.failure else []), *host.problems):
-            alike.setdefault(failure, []).append(host.host)
-    for failure, names in alike.items():
+        if failure := host.failure:
+            problems.append(Problem(failure.cause, (host.host,), failure.message, failure.fix))
+        problems += host.problems
+    for problem in merged(problems):
+        head = click.style(f"{host_list(problem.hosts, 60)}: {problem.id}: ", fg="red")
         yield ""
-        yield click.style(f"{host_list(names, 60)}: {failure.cause}: ", fg="red") + failure.message.replace(
-            "\n", "\n  "
-        )
-        if failure.fix:
-            yield f"  → {failure.fix}"
+        yield head + problem.text.replace("\n", "\n  ")
+        if problem.fix:
+            yield f"  → {problem.fix}"
 
 
 def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
@@ -101,7 +99,7 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_description(description, unasked)}"
     for disaster in status.disasters:
-        yield f"{click.style(disaster.what, fg='red', bold=True)}: {disaster.evidence}"
+        yield f"{click.style(disaster.title, fg='red', bold=True)}: {disaster.text}"
         yield f"  → {disaster.fix}"
     yield from app_lines(status)
     yield from certificate_lines(cluster, status)

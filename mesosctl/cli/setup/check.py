@@ -10,7 +10,7 @@ from __future__ import annotations
 import shutil
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict, replace
+from dataclasses import replace
 from pathlib import Path
 
 import click
@@ -27,10 +27,10 @@ from mesosctl.cli.common import (
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CHECKS, CheckResult, repair
+from mesosctl.inspection.check import CHECKS, check_of, repair
 from mesosctl.operations.base import StepsOperation
 from mesosctl.operations.preflight import check_hosts
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity, merged
 from mesosctl.text import host_list, plural
 
 COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
@@ -70,29 +70,40 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     return ExitCode.OK if _passed(findings) else ExitCode.FAILED
 
 
-def _look(session: Session) -> tuple[Sequence[CheckResult], Mapping[str, Facts]]:
+def _look(session: Session) -> tuple[Sequence[Problem], Mapping[str, Facts]]:
     checked = check_hosts(replace(session.context, action="check"))
     return checked.results, checked.facts
 
 
-def _hosts(findings: Sequence[CheckResult]) -> list[str]:
+def _hosts(findings: Sequence[Problem]) -> list[str]:
     """The hosts that findings are about, each once."""
-    return [host for host in dict.fromkeys(finding.host for finding in findings) if host]
+    return list(dict.fromkeys(host for finding in findings for host in finding.hosts))
 
 
-def _passed(findings: Sequence[CheckResult]) -> bool:
+def _passed(findings: Sequence[Problem]) -> bool:
     return all(finding.severity is not Severity.ERROR for finding in findings)
 
 
-def _document(session: Session, findings: Sequence[CheckResult]) -> dict[str, object]:
+def _document(session: Session, findings: Sequence[Problem]) -> dict[str, object]:
     return {
         "cluster": session.cluster.name,
         "ok": _passed(findings),
-        "findings": [asdict(finding) for finding in findings],
+        "findings": [_as_finding(finding) for finding in findings],
     }
 
 
-def _show(session: Session, findings: Sequence[CheckResult]) -> None:
+def _as_finding(result: Problem) -> dict[str, str]:
+    return {
+        "check": check_of(result),
+        "host": result.hosts[0] if result.hosts else "",
+        "severity": result.severity,
+        "message": result.text,
+        "fix": result.fix,
+        "refusal": "" if result.id in CHECKS else result.id,
+    }
+
+
+def _show(session: Session, findings: Sequence[Problem]) -> None:
     width = shutil.get_terminal_size((100, 40)).columns
     for line in _lines(findings, width, verbose=session.options.verbose):
         click.echo(line)
@@ -106,24 +117,21 @@ def _show(session: Session, findings: Sequence[CheckResult]) -> None:
     click.echo(f"\ncheck {session.cluster.name}: {verdict}; {told} on {plural(hosts, 'host')}")
 
 
-def _lines(findings: Sequence[CheckResult], width: int, *, verbose: bool) -> Iterator[str]:
+def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterator[str]:
     """The lines of a report. What is the same on several hosts is shown once. Passed checks are counted, or listed with
     `verbose`."""
     for check_id in CHECKS:
-        of_check = [finding for finding in findings if finding.check == check_id]
-        groups: dict[tuple[Severity, str, str], list[str]] = {}
-        for finding in of_check:
-            groups.setdefault((finding.severity, finding.message, finding.fix), []).append(finding.host)
-        fine = [finding.host for finding in of_check if finding.severity is Severity.OK]
+        of_check = [finding for finding in findings if check_of(finding) == check_id]
+        fine = [finding for finding in of_check if finding.severity is Severity.OK]
         if fine and not verbose:
-            yield _line(Severity.OK, check_id, host_list(dict.fromkeys(fine), width - 27) or "the cluster")
-        for (severity, message, fix), hosts in groups.items():
-            if severity is Severity.OK and not verbose:
+            yield _line(Severity.OK, check_id, host_list(_hosts(fine), width - 27) or "the cluster")
+        for finding in merged(of_check):
+            if finding.severity is Severity.OK and not verbose:
                 continue
-            where = host_list(hosts, width // 2) if any(hosts) else "the cluster"
-            yield from _wrapped(_line(severity, check_id, f"{where}: "), message, width)
-            if fix:
-                yield from _wrapped(" " * 25 + "→ ", fix, width)
+            where = host_list(finding.hosts, width // 2) or "the cluster"
+            yield from _wrapped(_line(finding.severity, check_id, f"{where}: "), finding.text, width)
+            if finding.fix:
+                yield from _wrapped(" " * 25 + "→ ", finding.fix, width)
 
 
 def _line(severity: Severity, check_id: str, text: str) -> str:

@@ -2,6 +2,7 @@
 
 `host` checks each host by itself, `network` the connections between hosts, and `safety` what `bootstrap` would refuse.
 `all_checks` runs them, and `repair` fixes what can be fixed. This module has what they share, and the list of checks.
+Each result is a `Problem` of one host, or of the whole cluster.
 """
 
 from __future__ import annotations
@@ -11,27 +12,17 @@ from dataclasses import dataclass
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.problems.ids import preflight
 
 CHECKS = tuple(id for row in preflight.IDS for id in row.ids)
 """The ids of the checks, in the order of the report."""
+SAFETY = "safety"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class CheckResult:
-    """The result of a check on a host."""
-
-    check: str
-    """Id of the check."""
-    host: str
-    """Name of the host, "" for what concerns the cluster as a whole."""
-    severity: Severity
-    message: str
-    fix: str = ""
-    """How to fix the problem."""
-    refusal: str = ""
-    """For the check `safety`: id of the safety check that refuses."""
+def check_of(result: Problem) -> str:
+    """Return the id of the check that a result belongs to. Those of `safety` have the ids of their refusals."""
+    return result.id if result.id in CHECKS else SAFETY
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,11 +39,11 @@ class HostView:
     def facts(self) -> Facts:
         return self.everyone[self.host.name]
 
-    def ok(self, check: str, message: str) -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=Severity.OK, message=message)
+    def ok(self, check: str, message: str) -> Problem:
+        return Problem(check, (self.host.name,), message, severity=Severity.OK)
 
-    def warning(self, check: str, message: str, fix: str = "") -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=Severity.WARNING, message=message, fix=fix)
+    def warning(self, check: str, message: str, fix: str = "") -> Problem:
+        return Problem(check, (self.host.name,), message, fix, severity=Severity.WARNING)
 
-    def error(self, check: str, message: str, fix: str = "") -> CheckResult:
-        return CheckResult(check=check, host=self.host.name, severity=Severity.ERROR, message=message, fix=fix)
+    def error(self, check: str, message: str, fix: str = "") -> Problem:
+        return Problem(check, (self.host.name,), message, fix)

@@ -5,20 +5,21 @@ from __future__ import annotations
 import ipaddress
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, OWN_ADDRESS, binds_address, foreign_address
 from mesosctl.text import some
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host."""
     yield _address(view)
     yield _docker_network(view)
 
 
-def _address(view: HostView) -> CheckResult:
+def _address(view: HostView) -> Problem:
     address, network = view.host.address, view.facts.network
     if reason := foreign_address(view.host, view.facts):
         report = view.error if binds_address(view.cluster, view.host) else view.warning
@@ -32,7 +33,7 @@ def _address(view: HostView) -> CheckResult:
     return view.ok("address", f"it has {address}" if network.addresses else "not compared: the host has no `ip`")
 
 
-def _docker_network(view: HostView) -> CheckResult:
+def _docker_network(view: HostView) -> Problem:
     if not view.host.has(Role.AGENT) or view.cluster.docker.source == "none":
         return view.ok("docker-network", "not managed")
     hidden = bridge.hidden(view.cluster, view.facts)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 from statistics import median
 from types import MappingProxyType
@@ -10,9 +11,9 @@ from types import MappingProxyType
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import (
     CHECKS,
-    CheckResult,
     HostView,
     addresses,
+    check_of,
     defaults,
     firewall,
     mounts,
@@ -24,7 +25,7 @@ from mesosctl.inspection.check import (
 )
 from mesosctl.inspection.check import host as host_checks
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.report import HostFailure
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
@@ -36,7 +37,7 @@ def findings(
     facts: Mapping[str, Facts],
     failures: Mapping[str, HostFailure],
     unchecked: Mapping[str, Facts] = MappingProxyType({}),
-) -> list[CheckResult]:
+) -> list[Problem]:
     """All findings, host by host in the inventory's order and in the order of CHECKS; those of the cluster come last.
 
     `facts` are the deep facts of the hosts that answered, `failures` says why others did not; hosts that are in
@@ -44,7 +45,7 @@ def findings(
     """
     all_facts = {**unchecked, **facts}
     cluster = settled(cluster, all_facts)
-    results: list[CheckResult] = []
+    results: list[Problem] = []
     clock = median(host_facts.clock for host_facts in facts.values()) if facts else 0.0
     for host in cluster.hosts:
         if host.name in failures:
@@ -57,12 +58,12 @@ def findings(
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)
     results += safety.findings(cluster, facts, results, unchecked)
-    check_order = {check: place for place, check in enumerate(CHECKS)}
-    host_order = {host.name: place for place, host in enumerate(cluster.hosts)} | {"": len(cluster.hosts)}
-    return sorted(results, key=lambda finding: (host_order[finding.host], check_order[finding.check]))
+    host_order: dict[tuple[str, ...], int] = {(host.name,): place for place, host in enumerate(cluster.hosts)}
+    last = len(host_order)
+    return sorted(results, key=lambda result: (host_order.get(result.hosts, last), CHECKS.index(check_of(result))))
 
 
-def _authentication(cluster: Cluster) -> CheckResult:
+def _authentication(cluster: Cluster) -> Problem:
     """Passwords: a cluster works without them, but the operator should know what that allows."""
     risks = []
     for action, ports in open_ports(cluster).items():
@@ -70,31 +71,31 @@ def _authentication(cluster: Cluster) -> CheckResult:
         risks.append(f"anyone who can connect to {any_port} can {action}")
     if not risks:
         message = "every service requires a password for changes"
-        return CheckResult(check="authentication", host="", severity=Severity.OK, message=message)
+        return Problem("authentication", (), message, severity=Severity.OK)
     scripts = "; masters and agents answer ?jsonp= with scripts, which web pages can load"
-    return CheckResult(
-        check="authentication",
-        host="",
+    return Problem(
+        "authentication",
+        (),
+        f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
+        "let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
         severity=Severity.WARNING,
-        message=f"without a password, {', and '.join(risks)}{scripts if cluster.with_role(Role.MASTER) else ''}",
-        fix="let only trusted machines connect to them (firewall), or turn on passwords and TLS with: mesosctl secure",
     )
 
 
-def _volume_trash(cluster: Cluster) -> Iterator[CheckResult]:
+def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
     """Only the bundled agent has a trash. An explicit `0secs` is the operator's decision."""
     if cluster.distribution != "bundled" or not cluster.with_role(Role.AGENT):
         return
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"
-        yield CheckResult(check="volume-trash", host="", severity=Severity.OK, message=message)
+        yield Problem("volume-trash", (), message, severity=Severity.OK)
         return
-    yield CheckResult(
-        check="volume-trash",
-        host="",
+    yield Problem(
+        "volume-trash",
+        (),
+        "agents delete a persistent volume immediately when its app is destroyed",
+        "add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
         severity=Severity.WARNING,
-        message="agents delete a persistent volume immediately when its app is destroyed",
-        fix="add `volume_retention: 7days` to the inventory and run mesosctl bootstrap; `0secs` keeps it as it is",
     )
 
 
@@ -103,20 +104,14 @@ def _either(words: Sequence[str]) -> str:
     return " or ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)
 
 
-def _unreached(host: Host, failure: HostFailure) -> Iterator[CheckResult]:
+def _unreached(host: Host, failure: HostFailure) -> Iterator[Problem]:
     sudo_failed = failure.cause.startswith("sudo")
     if sudo_failed:
-        yield CheckResult(check="ssh", host=host.name, severity=Severity.OK, message="logged in")
-    yield CheckResult(
-        check="sudo" if sudo_failed else "ssh",
-        host=host.name,
-        severity=Severity.ERROR,
-        message=f"{failure.cause}: {failure.message}",
-        fix=failure.fix,
-    )
+        yield Problem("ssh", (host.name,), "logged in", severity=Severity.OK)
+    yield Problem("sudo" if sudo_failed else "ssh", (host.name,), f"{failure.cause}: {failure.message}", failure.fix)
 
 
-def _host_findings(view: HostView) -> Iterator[CheckResult]:
+def _host_findings(view: HostView) -> Iterator[Problem]:
     ssh = view.host.ssh
     yield view.ok("ssh", f"logged in as {ssh.user}")
     if view.facts.sudo_logs_input:
@@ -136,10 +131,10 @@ def _host_findings(view: HostView) -> Iterator[CheckResult]:
     yield from _certificates(view)
 
 
-def _certificates(view: HostView) -> Iterator[CheckResult]:
+def _certificates(view: HostView) -> Iterator[Problem]:
     notices = certificate_expiry.notices(view.cluster, {view.host.name: view.facts.certificates})
     for notice in notices:
-        yield (view.error if notice.expired else view.warning)("certificates", notice.message, notice.fix)
+        yield replace(notice, id="certificates")
     if not view.facts.certificates:
         yield view.ok("certificates", "none installed")
     elif not notices:

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inventory.editions import LATEST
 from mesosctl.model import Cluster, Role, origins
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 
 
-def findings(cluster: Cluster) -> Iterator[CheckResult]:
+def findings(cluster: Cluster) -> Iterator[Problem]:
     if cluster.defaults:
         notes = origins.notes(cluster.origins.left_out)
         yield _passed("; ".join((f"the inventory has edition {cluster.defaults} of the defaults", *notes)))
@@ -24,15 +23,15 @@ def findings(cluster: Cluster) -> Iterator[CheckResult]:
     # The master refuses a new principal of a running Marathon, except while the cluster is being secured.
     first = "" if cluster.secure else "run mesosctl secure, then "
     more = "" if cluster.with_role(Role.INGRESS) else ". For host names and HTTPS, give a host the role ingress"
-    yield CheckResult(
-        check="defaults",
-        host="",
-        severity=Severity.WARNING,
-        message=f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
-        fix=f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
+    yield Problem(
+        "defaults",
+        (),
+        f"the inventory has no edition of the defaults, and does not set {', '.join(missing)}",
+        f"{first}add `defaults: {LATEST}` and run mesosctl bootstrap. "
         f"docs/inventory.md#defaults says what that changes{more}",
+        severity=Severity.WARNING,
     )
 
 
-def _passed(message: str) -> CheckResult:
-    return CheckResult(check="defaults", host="", severity=Severity.OK, message=message)
+def _passed(message: str) -> Problem:
+    return Problem("defaults", (), message, severity=Severity.OK)

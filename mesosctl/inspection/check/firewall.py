@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, HostView
-from mesosctl.problems import Severity
+from mesosctl.inspection.check import HostView
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import opening, rules
 from mesosctl.tasks.firewall.exposure import ExposedPort, exposures
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     exposed = [_exposed(view, exposure) for exposure in exposures(view.cluster, view.host, view.facts)]
     for result in _admits_the_cluster(view):
         if not exposed or result.severity is not Severity.OK:
@@ -19,7 +19,7 @@ def findings(view: HostView) -> Iterator[CheckResult]:
     yield from exposed
 
 
-def _exposed(view: HostView, exposure: ExposedPort) -> CheckResult:
+def _exposed(view: HostView, exposure: ExposedPort) -> Problem:
     port, gap = exposure
     return view.warning(
         "firewall",
@@ -28,7 +28,7 @@ def _exposed(view: HostView, exposure: ExposedPort) -> CheckResult:
     )
 
 
-def _admits_the_cluster(view: HostView) -> Iterator[CheckResult]:
+def _admits_the_cluster(view: HostView) -> Iterator[Problem]:
     cluster, host, facts = view.cluster, view.host, view.facts
     active = facts.firewall.active
     if not active:

@@ -7,8 +7,9 @@ import time
 from collections.abc import Iterator
 
 from mesosctl.engine.lock_holder import UNLOCK
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import HostView
 from mesosctl.model import Role, SelinuxMode
+from mesosctl.problems import Problem
 from mesosctl.tasks import components, java, tools
 from mesosctl.tasks.docker import engine as docker
 from mesosctl.tasks.docker import registries
@@ -35,13 +36,13 @@ HARDENING = {
 }
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host."""
     for look in (_lock, _os, _tools, _hardening, _python, _java, _docker, _memory, _disk, _cgroups, _selinux):
         yield look(view)
 
 
-def _lock(view: HostView) -> CheckResult:
+def _lock(view: HostView) -> Problem:
     run, _, expiry, _, owner = [*view.facts.lock.split(" ", 4), "", "", "", "", ""][:5]
     now = time.time() + view.facts.clock
     if expiry.isdigit() and int(expiry) > now:
@@ -52,7 +53,7 @@ def _lock(view: HostView) -> CheckResult:
     )
 
 
-def _os(view: HostView) -> CheckResult:
+def _os(view: HostView) -> Problem:
     facts = view.facts
     name = f"{facts.os_id} {facts.os_version}".strip() or "an unknown system"
     if not facts.family:
@@ -72,14 +73,14 @@ def _os(view: HostView) -> CheckResult:
     return view.ok("os", f"{name}, {facts.package_manager}, {facts.init}, {facts.architecture}")
 
 
-def _tools(view: HostView) -> CheckResult:
+def _tools(view: HostView) -> Problem:
     if missing := tools.missing_packages(view.cluster, view.facts):
         fix = "bootstrap or mesosctl check --fix will install what is missing"
         return view.warning("tools", f"not installed yet: {', '.join(missing)}", fix)
     return view.ok("tools", "installed")
 
 
-def _hardening(view: HostView) -> CheckResult:
+def _hardening(view: HostView) -> Problem:
     active = [advice for name, advice in HARDENING.items() if name in view.facts.hardening]
     if not active:
         return view.ok("hardening", "neither fapolicyd nor FIPS mode is on")
@@ -87,7 +88,7 @@ def _hardening(view: HostView) -> CheckResult:
     return view.warning("hardening", "; ".join(messages), "; ".join(fixes))
 
 
-def _python(view: HostView) -> CheckResult:
+def _python(view: HostView) -> Problem:
     wanted = python_of(view.facts)
     if not runs_bundled(view.cluster, view.host, view.facts):
         return view.ok("python", f"{view.facts.python or 'none'}, not needed")
@@ -99,7 +100,7 @@ def _python(view: HostView) -> CheckResult:
         )
     if view.facts.replaced_python:
         failure = interpreter.failure(view.facts.replaced_python)
-        return view.error("python", failure.message, failure.fix)
+        return view.error("python", failure.text, failure.fix)
     present = dict(view.facts.pythons).get(wanted.path)
     if not present:
         fix = "bootstrap or mesosctl check --fix will install it"
@@ -109,7 +110,7 @@ def _python(view: HostView) -> CheckResult:
     return view.ok("python", present)
 
 
-def _java(view: HostView) -> CheckResult:
+def _java(view: HostView) -> Problem:
     version, package = view.facts.java, view.cluster.java.package
     if not java.is_needed(view.cluster, view.host, view.facts):
         return view.ok("java", "not needed")
@@ -130,7 +131,7 @@ def java_release(version: str) -> int:
     return int(match[1]) if match else 0
 
 
-def _docker(view: HostView) -> CheckResult:
+def _docker(view: HostView) -> Problem:
     wanted = "docker" in view.cluster.agent(view.host).containerizers
     if not view.host.has(Role.AGENT):
         return view.ok("docker", "not needed")
@@ -157,7 +158,7 @@ def _docker(view: HostView) -> CheckResult:
     )
 
 
-def _memory(view: HostView) -> CheckResult:
+def _memory(view: HostView) -> Problem:
     need = SYSTEM_MB + sum(component.memory_mb(view.cluster) for component in components.of(view.host))
     have = view.facts.memory_mb
     if have < need:
@@ -169,7 +170,7 @@ def _memory(view: HostView) -> CheckResult:
     return view.ok("memory", f"{have} MB; the host's roles need about {need} MB")
 
 
-def _disk(view: HostView) -> CheckResult:
+def _disk(view: HostView) -> Problem:
     free = view.facts.disk_free_mb
     if not free:
         return view.warning("disk", "the host does not report its free space", "check it with df")
@@ -183,7 +184,7 @@ def _disk(view: HostView) -> CheckResult:
     return view.warning("disk", text, fix)
 
 
-def _cgroups(view: HostView) -> CheckResult:
+def _cgroups(view: HostView) -> Problem:
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
     apache = view.host.has(Role.AGENT) and view.cluster.distribution != "bundled"
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
@@ -219,7 +220,7 @@ def _cgroups(view: HostView) -> CheckResult:
     )
 
 
-def _selinux(view: HostView) -> CheckResult:
+def _selinux(view: HostView) -> Problem:
     now, wanted = view.facts.selinux, view.cluster.selinux
     if now == "absent" or wanted is SelinuxMode.UNMANAGED or now == wanted:
         return view.ok("selinux", now)

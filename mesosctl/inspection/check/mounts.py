@@ -4,17 +4,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.python import runs_bundled
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host."""
     yield from list(_problems(view)) or [view.ok("mounts", "writable, and programs can run")]
 
 
-def _problems(view: HostView) -> Iterator[CheckResult]:
+def _problems(view: HostView) -> Iterator[Problem]:
     mounts = view.facts.mounts
     for point in dict.fromkeys(mount.point for mount in mounts.values() if "ro" in mount.options):
         # Some sites make /usr writable only for installations, and their cluster runs well.

@@ -6,8 +6,9 @@ import ipaddress
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts, ListeningPort
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import HostView
 from mesosctl.model import Host, Role
+from mesosctl.problems import Problem
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.names import service as names_service
@@ -16,13 +17,13 @@ from mesosctl.tasks.ports import Port, calls, listening, port_advice
 CLOUD_INIT = "set `manage_etc_hosts: false` in cloud-init's configuration and user data"
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host."""
     for look in (_clock, _time_sync, _names, _ports, _node_ports, _sources):
         yield from look(view)
 
 
-def _clock(view: HostView) -> Iterator[CheckResult]:
+def _clock(view: HostView) -> Iterator[Problem]:
     away = view.facts.clock - view.median_clock
     text = f"{abs(away):.1f} s {'ahead of' if away > 0 else 'behind'} the median of {len(view.everyone)} hosts"
     if abs(away) > view.cluster.time.max_skew:
@@ -35,7 +36,7 @@ def _clock(view: HostView) -> Iterator[CheckResult]:
         yield view.ok("clock-skew", text)
 
 
-def _time_sync(view: HostView) -> Iterator[CheckResult]:
+def _time_sync(view: HostView) -> Iterator[Problem]:
     facts = view.facts
     unit, _, state = facts.time_service.partition(" ")
     running = state == "active"
@@ -57,12 +58,12 @@ def _time_sync(view: HostView) -> Iterator[CheckResult]:
         yield view.ok("time-sync", f"{unit} runs")
 
 
-def _names(view: HostView) -> Iterator[CheckResult]:
+def _names(view: HostView) -> Iterator[Problem]:
     results = [*_wrong_names(view), *_unknown_names(view)]
     yield from results or [view.ok("names", f"all {len(view.facts.names)} names resolve")]
 
 
-def _wrong_names(view: HostView) -> Iterator[CheckResult]:
+def _wrong_names(view: HostView) -> Iterator[Problem]:
     """Names that resolve to another address than the inventory's."""
     resolved = view.facts.names
     others = [view.cluster.host(name) for name, addresses in resolved.items() if addresses and name != view.host.name]
@@ -77,7 +78,7 @@ def _wrong_names(view: HostView) -> Iterator[CheckResult]:
     yield view.warning("names", _several(told), fix)
 
 
-def _unknown_names(view: HostView) -> Iterator[CheckResult]:
+def _unknown_names(view: HostView) -> Iterator[Problem]:
     """Names that do not resolve, or will not after the next boot."""
     unknown = [name for name, addresses in view.facts.names.items() if not addresses]
     is_rewritten = view.cluster.hosts_file and view.facts.cloud_init_hosts
@@ -100,7 +101,7 @@ def _is_installed(view: HostView, name: str) -> bool:
     return bool(view.facts.enabled and name in view.everyone and view.everyone[name].enabled)
 
 
-def _ports(view: HostView) -> Iterator[CheckResult]:
+def _ports(view: HostView) -> Iterator[Problem]:
     held = {listener.port: listener for listener in view.facts.listeners}
     free: list[str] = []
     ours: list[str] = []
@@ -137,7 +138,7 @@ def _is_ours(port: Port, listener: ListeningPort, facts: Facts) -> bool:
     return port.number in facts.ownership.own_ports
 
 
-def _node_ports(view: HostView) -> Iterator[CheckResult]:
+def _node_ports(view: HostView) -> Iterator[Problem]:
     port_probes = view.facts.port_probes
     reached, refused, lost = 0, [], []
     for other, port in calls(view.cluster, view.host):
@@ -199,7 +200,7 @@ def _is_loopback(address: str) -> bool:
         return False
 
 
-def _sources(view: HostView) -> Iterator[CheckResult]:
+def _sources(view: HostView) -> Iterator[Problem]:
     sources = view.facts.sources
     proxied = view.cluster.proxy.configured and view.cluster.proxy.tools.packages
     way = "through the declared proxy" if proxied else "with the host's own settings"

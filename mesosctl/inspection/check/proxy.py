@@ -8,7 +8,8 @@ from dataclasses import replace
 from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import ProxyFacts, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_trial
-from mesosctl.inspection.check import CheckResult, HostView
+from mesosctl.inspection.check import HostView
+from mesosctl.problems import Problem
 
 
 def gather(run: Run) -> None:
@@ -19,7 +20,7 @@ def gather(run: Run) -> None:
         run.facts[name] = replace(run.facts[name], proxy=proxy)
 
 
-def findings(view: HostView) -> Iterator[CheckResult]:
+def findings(view: HostView) -> Iterator[Problem]:
     """The results for one host; none if no proxy is declared."""
     facts = view.facts.proxy
     for trial in facts.trials:

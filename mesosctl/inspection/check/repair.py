@@ -6,9 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Host, SelinuxMode
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Packages, Resource, Service
 from mesosctl.tasks import Stage, hosts_file, selinux, tools
 from mesosctl.tasks.common import TIME_SERVICES
@@ -19,13 +18,14 @@ from mesosctl.tasks.proxy_url import environment
 STAGE = Stage("repair", "Repairs by check --fix", ())
 
 
-def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[CheckResult]) -> Step | None:
+def step(cluster: Cluster, facts: Mapping[str, Facts], findings: Iterable[Problem]) -> Step | None:
     """A step that repairs these findings as far as possible, or None."""
     repairs: dict[str, list[Resource]] = {}
     for finding in findings:
-        if finding.severity is not Severity.OK and finding.check in _REPAIRS and finding.host in facts:
-            resources = _REPAIRS[finding.check](cluster, cluster.host(finding.host), facts[finding.host])
-            repairs.setdefault(finding.host, []).extend(resources)
+        if finding.severity is not Severity.OK and finding.id in _REPAIRS:
+            for name in facts.keys() & finding.hosts:
+                resources = _REPAIRS[finding.id](cluster, cluster.host(name), facts[name])
+                repairs.setdefault(name, []).extend(resources)
     if not any(repairs.values()):
         return None
     for name, resources in repairs.items():

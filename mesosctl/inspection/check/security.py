@@ -3,13 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import NamedTuple
+from functools import partial
 
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Hardening, Role
 from mesosctl.model.vault import OPERATOR
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import logins
 from mesosctl.text import host_list
@@ -17,14 +16,12 @@ from mesosctl.text import host_list
 _WIDTH = 60
 """Characters of a list of names."""
 _OWNERS = "Persistent volumes follow their app's account; `mesosctl plan` names the apps that write to a hostPath"
+_hardening_gap = partial(Problem, "hardening-keys", (), severity=Severity.WARNING)
+_mixed_roles = partial(Problem, "mixed-roles", (), severity=Severity.WARNING)
+_exposed_secret = partial(Problem, "agent-secrets", (), severity=Severity.WARNING)
 
 
-class Gap(NamedTuple):
-    message: str
-    fix: str
-
-
-def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResult]:
+def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """Findings for the cluster, if it is secured: in an open one, everybody is root on the agents anyway."""
     if not cluster.secure:
         return
@@ -33,11 +30,7 @@ def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResu
         ("mixed-roles", _mixed_hosts(cluster), "no host runs both tasks and servers"),
         ("agent-secrets", _agent_credentials(cluster, facts), "agent-only hosts hold nothing but their own identity"),
     ):
-        results = [
-            CheckResult(check=check, host="", severity=Severity.WARNING, message=gap.message, fix=gap.fix)
-            for gap in gaps
-        ]
-        yield from results or [CheckResult(check=check, host="", severity=Severity.OK, message=otherwise)]
+        yield from list(gaps) or [Problem(check, (), otherwise, severity=Severity.OK)]
 
 
 def _opt_in(key: str, value: str = "true") -> str:
@@ -48,17 +41,19 @@ def _opt_in_with_task_user(hardening: Hardening, key: str) -> str:
     return _opt_in(key) if hardening.task_user else f"{_opt_in(key)}; it needs `task_user`"
 
 
-def _separation_of_tasks(hardening: Hardening) -> Iterator[Gap]:
+def _separation_of_tasks(hardening: Hardening) -> Iterator[Problem]:
     if not hardening.no_new_privileges:
         message = "tasks can use setuid programs, and outlive their app through cron"
-        yield Gap(message, _opt_in_with_task_user(hardening, "no_new_privileges"))
+        yield _hardening_gap(message, _opt_in_with_task_user(hardening, "no_new_privileges"))
     if not hardening.private_directories:
-        yield Gap("tasks can read the volumes of other groups", _opt_in("private_directories"))
+        yield _hardening_gap("tasks can read the volumes of other groups", _opt_in("private_directories"))
     if not hardening.private_images:
-        yield Gap("apps can run the private images of other groups from an agent's cache", _opt_in("private_images"))
+        yield _hardening_gap(
+            "apps can run the private images of other groups from an agent's cache", _opt_in("private_images")
+        )
 
 
-def _options(cluster: Cluster) -> Iterator[Gap]:
+def _options(cluster: Cluster) -> Iterator[Problem]:
     """One gap for each key of `hardening` that is off, or cannot have its full effect."""
     yield from _administrators(cluster)
     yield from _zookeeper_root(cluster)
@@ -66,86 +61,94 @@ def _options(cluster: Cluster) -> Iterator[Gap]:
     if cluster.distribution == "bundled":
         yield from _separation_of_tasks(cluster.hardening)
     if cluster.with_role(Role.MONITORING) and not cluster.hardening.protect_monitoring:
-        yield Gap("Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring"))
+        yield _hardening_gap(
+            "Prometheus and the node exporters need neither TLS nor a login", _opt_in("protect_monitoring")
+        )
     yield from _node_key(cluster)
 
 
-def _administrators(cluster: Cluster) -> Iterator[Gap]:
+def _administrators(cluster: Cluster) -> Iterator[Problem]:
     granted = cluster.mesos.authentication
     if cluster.hardening.admin_credentials is None and granted:
         admins = [name for name in granted.credentials if name != OPERATOR and logins.kind_of(cluster, name) == "admin"]
-        yield Gap(
+        yield _hardening_gap(
             "every credential of mesos.authentication.credentials is an administrator's, even a framework's"
             + (f": {host_list(admins, _WIDTH)}" if admins else ""),
             _opt_in("admin_credentials", "[]") + "; list the credentials of people in it",
         )
 
 
-def _zookeeper_root(cluster: Cluster) -> Iterator[Gap]:
+def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
     if cluster.with_role(Role.ZOOKEEPER):
         is_open = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
         if cluster.distribution != "bundled":
-            yield Gap(f"{is_open}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd")
+            yield _hardening_gap(
+                f"{is_open}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd"
+            )
         elif not cluster.hardening.protect_zookeeper_root:
-            yield Gap(is_open, _opt_in("protect_zookeeper_root"))
+            yield _hardening_gap(is_open, _opt_in("protect_zookeeper_root"))
 
 
-def _accounts_of_tasks(cluster: Cluster) -> Iterator[Gap]:
+def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
     hardening = cluster.hardening
     if not hardening.task_user and cluster.marathon.flags.get("mesos_user", "root") == "root":
-        yield Gap("apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}")
+        yield _hardening_gap(
+            "apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
+        )
     if not hardening.group_users and cluster.distribution == "bundled":
         shared = "the commands of all groups share an account, and can read each other's secrets"
-        yield Gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
+        yield _hardening_gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
 
 
-def _node_key(cluster: Cluster) -> Iterator[Gap]:
+def _node_key(cluster: Cluster) -> Iterator[Problem]:
     if not cluster.hardening.restrict_node_key:
-        yield Gap("the nodes' SSH key on the masters opens a root shell on every host", _opt_in("restrict_node_key"))
+        yield _hardening_gap(
+            "the nodes' SSH key on the masters opens a root shell on every host", _opt_in("restrict_node_key")
+        )
     elif not all(is_address(host.address) for host in cluster.with_role(Role.MASTER)):
-        yield Gap(
+        yield _hardening_gap(
             "the nodes' SSH key can start and stop Mesos from any address, because sshd cannot compare masters' names",
             "set the `address` of every master to its IP address",
         )
 
 
-def _mixed_hosts(cluster: Cluster) -> Iterator[Gap]:
+def _mixed_hosts(cluster: Cluster) -> Iterator[Problem]:
     if mixed := [host.name for host in cluster.with_role(Role.AGENT) if host.is_server]:
-        yield Gap(
+        yield _mixed_roles(
             f"tasks run next to servers on {host_list(mixed, _WIDTH)}: root there controls the cluster",
             "for apps that you do not trust, give the role agent only to hosts without zookeeper, master and marathon",
         )
 
 
-def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Gap]:
+def _agent_credentials(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     if not cluster.vault or not cluster.with_role(Role.AGENT):
         return
     if not logins.are_used(cluster):
-        yield Gap(
+        yield _exposed_secret(
             "agents of Apache Mesos share one credential, and store the administrators' passwords in clear text",
             "trust every agent host like a master (docs/security.md#apache-mesos-and-clusterd)",
         )
         return
     states = {name: host_facts.mesos.logins for name, host_facts in facts.items()}
     if not logins.agents_have_own(cluster):
-        yield Gap(
+        yield _exposed_secret(
             "agents share one credential, because the inventory decides who may register",
             "remove mesos.authentication.agents, and `register_agents` and `permissive` from the ACLs",
         )
     elif sharing := [name for name, state in states.items() if state.uses_shared]:
-        yield Gap(
+        yield _exposed_secret(
             f"the agents' shared credential is still in use on {host_list(sharing, _WIDTH)}", "run: mesosctl bootstrap"
         )
     elif any(state.accepts_shared for state in states.values()):
         can_roll_back = any(state.rollback_needs_shared for state in states.values())
-        yield Gap(
+        yield _exposed_secret(
             "the masters still accept the credential that all agents shared",
             "once you no longer need to roll back: mesosctl upgrade --finalize"
             if can_roll_back
             else "run: mesosctl bootstrap",
         )
     if exposed := cluster.vault.exposed_to:
-        yield Gap(
+        yield _exposed_secret(
             f"{host_list(exposed, _WIDTH)} once held the current password of the operator or of ZooKeeper",
             "once you no longer need to roll back: mesosctl secure --rotate",
         )

@@ -5,20 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
-from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, Role, TlsPhase
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.zookeeper import tls
 
 PLAIN = "a password and ACLs protect the data, but connections are not encrypted and servers do not verify each other"
 
 
-def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[CheckResult]:
+def findings(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
     """One finding for the cluster, if it is secured and a ZooKeeper host has answered."""
     if cluster.secure and any(host.name in facts for host in cluster.with_role(Role.ZOOKEEPER)):
         message, fix = _judge(cluster, facts)
         severity = Severity.WARNING if fix else Severity.OK
-        yield CheckResult(check="zookeeper-tls", host="", severity=severity, message=message, fix=fix)
+        yield Problem("zookeeper-tls", (), message, fix, severity=severity)
 
 
 def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:

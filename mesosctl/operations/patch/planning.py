@@ -77,4 +77,4 @@ def remaining(turns: Sequence[Turn], statuses: Mapping[str, HostStatus]) -> list
 
 def _leaderships(status: HostStatus | None) -> int:
     standings = status.standings.values() if status else ()
-    return sum(standing.columns[0] in ("leader", "standalone") for standing in standings)
+    return sum(standing.state.leads for standing in standings)

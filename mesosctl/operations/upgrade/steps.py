@@ -30,7 +30,7 @@ from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
 from mesosctl.tasks.monitoring.configuration import FOLDER as PROMETHEUS_FOLDER
 from mesosctl.tasks.monitoring.configuration import SERVICE as PROMETHEUS
-from mesosctl.tasks.status import HostStatus
+from mesosctl.tasks.status import HostStatus, RoleState
 from mesosctl.tasks.zookeeper import members, place
 from mesosctl.tasks.zookeeper import package as zookeeper_package
 
@@ -182,7 +182,7 @@ def canaries(hosts: Sequence[Host], statuses: Mapping[str, HostStatus]) -> list[
 
     def rank(host: Host) -> tuple[int, bool, int]:
         status = statuses[host.name]
-        leads = sum(standing.columns[0] == "leader" for standing in status.standings.values())
+        leads = sum(standing.state is RoleState.LEADER for standing in status.standings.values())
         return len(host.roles & missing), bool(status.former_version), -leads
 
     while missing and (left := [host for host in hosts if host.name in statuses and host.roles & missing]):
@@ -197,7 +197,7 @@ def not_working(before: HostStatus, after: HostStatus) -> list[str]:
     def working(status: HostStatus) -> list[str]:
         active = {service.name for service in status.services if service.state == "active"}
         standings = {component.service: status.standings.get(component.role) for component in components.COMPONENTS}
-        return [name for name in active if (standing := standings[name]) and standing.columns[0]]
+        return [name for name in active if (standing := standings[name]) and standing.state.works]
 
     still = working(after)
     return sorted(name for name in working(before) if name not in still)

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.proxy_url import with_login
@@ -69,7 +69,7 @@ def settings(cluster: Cluster, host: Host, acme: Acme, own_certificates: Sequenc
     }
 
 
-def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[HostFailure]:
+def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[Problem]:
     """Failed renewals come first, the nearest expiry at the top. Names with the same reason share a message."""
     by_reason: dict[str, list[AcmeCertificate]] = {}
     for certificate in sorted(certificates, key=lambda certificate: (not certificate.until, certificate.until)):
@@ -79,10 +79,10 @@ def failures(certificates: Sequence[AcmeCertificate]) -> Iterator[HostFailure]:
         also = f" (and {plural(len(others), 'other name')})" if others else ""
         retry = f"{datetime.fromtimestamp(first.next_order, UTC):%Y-%m-%d %H:%M} UTC"
         message = f"{_state(first)}{also}: {first.reason}; next attempt at {retry}"
-        yield HostFailure(cause=CAUSE, message=printable(message), fix=_FIXES.get(first.failure, ""))
+        yield Problem(CAUSE, (), printable(message), _FIXES.get(first.failure, ""))
     if more := sum(len(names) for names in list(by_reason.values())[_SHOWN:]):
         message = f"the orders for {plural(more, 'other name')} have failed too"
-        yield HostFailure(cause=CAUSE, message=message, fix="mesosctl status --output json lists them")
+        yield Problem(CAUSE, (), message, "mesosctl status --output json lists them")
 
 
 def _state(certificate: AcmeCertificate) -> str:

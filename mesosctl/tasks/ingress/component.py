@@ -9,7 +9,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory, FileReverted, Resource
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
@@ -17,7 +17,7 @@ from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
 from mesosctl.text import host_list, plural, printable
 
 PORT_IN_USE = "service-port-in-use"
@@ -50,8 +50,8 @@ class IngressState:
     acme: tuple[AcmeCertificate, ...] = ()
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return ("serving" if self.serving else "",)
+    def state(self) -> RoleState:
+        return RoleState.SERVING if self.serving else RoleState.NONE
 
 
 @frozen(kw_only=True)
@@ -120,13 +120,15 @@ def _why_closed(answer: PrintedValues) -> str:
         return ""
 
 
-def failures(state: IngressState) -> Iterator[HostFailure]:
+def failures(state: IngressState) -> Iterator[Problem]:
     """A port that another program has is the host's fault: the app's definition is right."""
     for busy in state.busy_ports[:_SHOWN_PROBLEMS]:
-        yield HostFailure(
-            cause=PORT_IN_USE,
-            message=busy.description,
-            fix="stop that program, and the ingress takes the port within a second; or give the app another port",
+        yield Problem(
+            PORT_IN_USE,
+            (),
+            busy.description,
+            "stop that program, and the ingress takes the port within a second; or give the app another port",
+            title="another program has a service port",
         )
     yield from acme.failures(state.acme)
 

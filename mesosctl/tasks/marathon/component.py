@@ -12,7 +12,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -22,7 +22,7 @@ from mesosctl.tasks.mesos import package
 from mesosctl.tasks.mesos.configuration import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked, following, leaderless, members
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
 from mesosctl.text import plural
 
 _APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
@@ -42,12 +42,12 @@ class MarathonState:
     """Tasks that are running."""
     troubled: tuple[AppDiagnosis, ...] = ()
     """Apps and pods that are failing, waiting or unhealthy."""
-    set_aside: tuple[HostFailure, ...] = ()
+    set_aside: tuple[Problem, ...] = ()
     """Stored items that it cannot act on."""
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return (self.standing,)
+    def state(self) -> RoleState:
+        return RoleState(self.standing)
 
 
 @frozen(kw_only=True)
@@ -145,7 +145,7 @@ def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Marathons | None:
 def _frameworks(hosts: Sequence[HostStatus]) -> tuple[str, ...] | None:
     """Names of the frameworks that are subscribed to the leading master; None if that is unknown."""
     states = [host.standings.get(Role.MASTER) for host in hosts]
-    known = [state.subscribed for state in states if isinstance(state, MasterState) and state.standing == "leader"]
+    known = [state.subscribed for state in states if isinstance(state, MasterState) and state.state.leads]
     return known[0] if len(known) == 1 else None
 
 
@@ -187,5 +187,6 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         problems=lambda state: state.set_aside,
+        document=set_aside.document,
     ),
 )

@@ -9,14 +9,14 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
-from mesosctl.tasks.status import Probe
+from mesosctl.tasks.status import Probe, RoleState
 from mesosctl.templates.filters import sh
 
 TITLE = "Agents"
@@ -44,8 +44,8 @@ class AgentState:
     """It accepts containers, and the engine that mesosctl has enabled is not running."""
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return ("registered" if self.registered else "",)
+    def state(self) -> RoleState:
+        return RoleState.REGISTERED if self.registered else RoleState.NONE
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -90,13 +90,13 @@ def _read(answer: PrintedValues) -> AgentState:
     )
 
 
-def _problems(state: AgentState) -> Iterator[HostFailure]:
+def _problems(state: AgentState) -> Iterator[Problem]:
     for path in state.unmounted:
         message = f"no file system is mounted at the disk {path}, and the agent does not start without it"
-        yield HostFailure(cause=NOT_MOUNTED, message=message, fix="mount it, and add it to /etc/fstab")
+        yield Problem(NOT_MOUNTED, (), message, "mount it, and add it to /etc/fstab", title="a disk is not mounted")
     if state.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
-        yield HostFailure(cause=DOCKER_STOPPED, message=message, fix="`mesosctl bootstrap` starts it")
+        yield Problem(DOCKER_STOPPED, (), message, "`mesosctl bootstrap` starts it")
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
     yield from set_aside.problems(state.set_aside, lambda item: fix)
 

@@ -5,7 +5,7 @@ Running programs do not notice, so it is tried.
 
 from __future__ import annotations
 
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 
 PYTHON_REPLACED = "python-replaced"
@@ -25,6 +25,6 @@ done
 """
 
 
-def failure(interpreter: str) -> HostFailure:
+def failure(interpreter: str) -> Problem:
     message = f"the runtime's Python, {interpreter}, was removed or replaced: no task or service can start"
-    return HostFailure(cause=PYTHON_REPLACED, message=message, fix=FIX)
+    return Problem(PYTHON_REPLACED, (), message, FIX, title="Python was replaced")

@@ -12,13 +12,13 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed, unpacked
 from mesosctl.tasks.mesos import configuration, package, releases, sbin, service, start_scripts
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked, following, leaderless, members
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
 from mesosctl.text import plural
 
 TITLE = "Masters"
@@ -45,12 +45,12 @@ class MasterState:
     """Frameworks that are not connected, although their tasks may run."""
     subscribed: tuple[str, ...] | None = None
     """Names of the frameworks that are subscribed; None if the master does not say (before Mesos 1.9)."""
-    set_aside: tuple[HostFailure, ...] = ()
+    set_aside: tuple[Problem, ...] = ()
     """Records of the registry that it cannot read."""
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return (self.standing,)
+    def state(self) -> RoleState:
+        return RoleState(self.standing)
 
 
 @frozen(kw_only=True)
@@ -227,5 +227,6 @@ COMPONENT = Component(
         read=read,
         judge=judge,
         problems=lambda state: state.set_aside,
+        document=set_aside.document,
     ),
 )

@@ -11,13 +11,13 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.types import Archive, Directory, Resource
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.monitoring import access, alertmanager, configuration, programs
 from mesosctl.tasks.sections.monitoring import Monitoring
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
 from mesosctl.text import plural
 
 UNDELIVERED = "alerts-undelivered"
@@ -46,8 +46,8 @@ class PrometheusState:
     """For each kind of receiver that it has failed to reach in the last two minutes, the kind and the reason."""
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return ("ready" if self.ready else "",)
+    def state(self) -> RoleState:
+        return RoleState.READY if self.ready else RoleState.NONE
 
 
 @frozen(kw_only=True)
@@ -119,16 +119,18 @@ def _undelivered(answer: PrintedValues, host: str) -> Iterator[str]:
             yield f"{kind}: {alertmanager.reason(integration, answer.all('alertmanager_error')) or 'no answer'}"
 
 
-def problems(state: PrometheusState) -> Iterator[HostFailure]:
+def problems(state: PrometheusState) -> Iterator[Problem]:
     if state.alertmanager is False and state.ready:
-        yield HostFailure(
-            cause=UNDELIVERED,
-            message=f"{alertmanager.SERVICE} does not answer",
-            fix=f"mesosctl bootstrap starts it; `journalctl -u {alertmanager.SERVICE}` on the host shows its log",
+        yield Problem(
+            UNDELIVERED,
+            (),
+            f"{alertmanager.SERVICE} does not answer",
+            f"mesosctl bootstrap starts it; `journalctl -u {alertmanager.SERVICE}` on the host shows its log",
+            title="alerts do not arrive",
         )
     for text in state.undelivered:
         fix = "repair the receiver, or correct monitoring.alerts and run mesosctl bootstrap; then: mesosctl alert test"
-        yield HostFailure(cause=UNDELIVERED, message=f"alerts cannot be sent by {text}", fix=fix)
+        yield Problem(UNDELIVERED, (), f"alerts cannot be sent by {text}", fix, title="alerts do not arrive")
 
 
 def _data(text: str) -> dict[str, Any]:

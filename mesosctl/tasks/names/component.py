@@ -15,7 +15,7 @@ from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
-from mesosctl.tasks.status import Description, Health, HostStatus, Probe, asked
+from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, asked
 from mesosctl.text import plural, printable
 
 _SHOWN_PROBLEMS = 3
@@ -51,8 +51,8 @@ class ResolverState:
     """Those of single apps."""
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return ("resolving" if self.resolving else "",)
+    def state(self) -> RoleState:
+        return RoleState.RESOLVING if self.resolving else RoleState.NONE
 
 
 @frozen(kw_only=True)

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
-from mesosctl.problems import Problem
+from mesosctl.problems import Problem, merged
 from mesosctl.tasks.ports import port_advice
 from mesosctl.text import SHOWN, quoted_if_unprintable
 
@@ -23,7 +23,7 @@ SAME_SUBJECT = {"zookeeper-directory": "zookeeper-foreign"}
 """Refusals of other checks that concern the same files as one of these."""
 
 
-def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> Iterator[Problem]:
+def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Problem]:
     """Hosts with the same occupants share a refusal. Nothing is offered for acceptance where one of the `earlier`
     refusals, which know the program, has ruled that out."""
     final = {
@@ -32,12 +32,12 @@ def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> Iterator
         if not refusal.may_be_accepted
         for name in refusal.hosts
     }
-    hosts: dict[Problem, list[str]] = {}
-    for name, host_facts in facts.items():
-        for refusal in _of_host(host_facts.ownership.occupants):
-            if (refusal.id, name) not in final:
-                hosts.setdefault(refusal, []).append(name)
-    return (replace(refusal, hosts=tuple(names)) for refusal, names in hosts.items())
+    return merged(
+        replace(refusal, hosts=(name,))
+        for name, host_facts in facts.items()
+        for refusal in _of_host(host_facts.ownership.occupants)
+        if (refusal.id, name) not in final
+    )
 
 
 def _of_host(occupants: Sequence[Occupant]) -> Iterator[Problem]:

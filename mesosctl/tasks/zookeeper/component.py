@@ -15,12 +15,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import HostFailure
+from mesosctl.problems import Problem
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, FileReverted, Resource
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
-from mesosctl.tasks.status import Description, HostStatus, Probe, asked, following, majority, members
+from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, majority, members
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
@@ -44,8 +44,8 @@ class ZooKeeperMember:
     refuses_sessions: bool = False
 
     @property
-    def columns(self) -> tuple[str, ...]:
-        return ("" if self.refuses_sessions else self.mode, str(self.connections))
+    def state(self) -> RoleState:
+        return RoleState.NONE if self.refuses_sessions else RoleState(self.mode)
 
 
 class EnsembleVerdict(StrEnum):
@@ -124,11 +124,11 @@ def read(answer: PrintedValues) -> ZooKeeperMember:
     )
 
 
-def _problems(member: ZooKeeperMember) -> Iterator[HostFailure]:
+def _problems(member: ZooKeeperMember) -> Iterator[Problem]:
     if member.refuses_sessions:
         message = f"ZooKeeper reports the mode {member.mode}, but opens no session for a client"
         fix = "mesosctl logs zookeeper shows why; after a change of members, restart the leader's zookeeper.service"
-        yield HostFailure(cause=NO_SESSION, message=message, fix=fix)
+        yield Problem(NO_SESSION, (), message, fix, title="ZooKeeper opens no sessions")
 
 
 def judge(cluster: Cluster, hosts: Sequence[HostStatus]) -> Ensemble | None:

@@ -109,5 +109,5 @@ def test_init_turns_the_trash_on_and_check_suggests_it_to_others(
     cluster = loaded.cluster
     assert cluster
     assert agent_flags(cluster, cluster.hosts[0]).get("volume_retention") == flag
-    assert [each.severity for each in findings(cluster, {}, {}) if each.check == "volume-trash"] == severities
+    assert [each.severity for each in findings(cluster, {}, {}) if each.id == "volume-trash"] == severities
     assert sum("volume_retention" in each.message for each in loaded.warnings) == warnings

@@ -266,7 +266,7 @@ def test_doctor_names_the_nearest_expiry_first_and_limits_its_list():
     ]
     expiring = replace(failed[0], name=SHOP, until=4102444800, reason="timeout")
     problems = tuple(acme.failures([*failed, expiring, replace(expiring, failure="", reason="")]))
-    assert [problem.message.partition(";")[0] for problem in problems] == [
+    assert [problem.text.partition(";")[0] for problem in problems] == [
         "the certificate for shop.example expires on 2100-01-01 and was not renewed: timeout",
         "no certificate for 0.example: \\x1b0",
         "no certificate for 1.example: \\x1b1",

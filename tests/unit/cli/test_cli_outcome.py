@@ -17,14 +17,13 @@ from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
-from mesosctl.inspection.check import CheckResult
 from mesosctl.operations import replace, secure, workflow
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem
 from mesosctl.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
@@ -250,7 +249,7 @@ def test_an_unreachable_host_may_hold_an_upgrade(cli, writes, monkeypatch, comma
 
 
 def test_a_dry_run_of_check_repairs_nothing(cli, writes, monkeypatch):
-    finding = CheckResult(check="names", host="m1", severity=Severity.ERROR, message="unknown")
+    finding = Problem("names", ("m1",), "unknown")
     monkeypatch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
     cli("check --fix --dry-run --yes", 2)
     assert writes == [False]

@@ -11,6 +11,7 @@ from click.testing import CliRunner
 from mesosctl.cli import root
 from mesosctl.engine.failure_causes import SIGNS
 from mesosctl.errors import UsageError
+from mesosctl.inspection.check import CHECKS
 from mesosctl.problems import Problem
 from mesosctl.problems.catalogue import DECLARATIONS, accepts, explain, is_known
 from mesosctl.problems.ids import IdKind
@@ -19,7 +20,7 @@ from tests.unit.expected_files import assert_same
 from tests.unit.toolkit_source import modules
 
 PAGE = Path(__file__).parents[3] / "docs/reference/checks.md"
-TAKE_AN_ID = ("Problem", "Cause", "HostFailure", "TransportError", "AgentChange", "Withdrawal")
+TAKE_AN_ID = ("Problem", "_of_apps", "HostFailure", "TransportError", "AgentChange", "Withdrawal")
 UNHEALTHY = {f"{component.role}-unhealthy" for component in COMPONENTS if component.probe.summary_key}
 
 
@@ -123,3 +124,8 @@ def test_a_mistyped_id_gets_a_suggestion():
 def test_no_explanation_only_points_to_a_row_or_a_link_that_the_reader_cannot_see():
     texts = [text for row in DECLARATIONS for text in (row.meaning, row.advice)]
     assert [text for text in texts if text.startswith(("The same.", "As above", "See "))] == []
+
+
+def test_no_refusal_has_the_id_of_a_preflight_check():
+    """`check` tells them apart by their ids."""
+    assert not {id for row in DECLARATIONS if row.kind is IdKind.REFUSAL for id in row.ids}.intersection(CHECKS)

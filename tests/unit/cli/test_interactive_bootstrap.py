@@ -5,7 +5,6 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inventory.load import load_inventory
 from mesosctl.operations import agent_logins
 from mesosctl.problems import Problem, Severity
@@ -41,7 +40,7 @@ def trusted():
 
 
 def result(check, host, severity=Severity.ERROR):
-    return CheckResult(check=check, host=host, severity=severity, message=f"about {check}", fix="repair it")
+    return Problem(check, (host,), f"about {check}", "repair it", severity=severity)
 
 
 def test_unknown_keys_are_confirmed_once_and_reach_the_nodes_in_the_same_run(mesosctl, hosts, questions):

@@ -224,7 +224,7 @@ def test_monitoring_is_unhealthy_while_alerts_cannot_be_sent(tmp_path, status_li
         answer.line(f"n {line}")
     state = component.read(answer)
     statuses = [HostStatus(host=name, standings={Role.MONITORING: state}) for name in ("m1", "p1")]
-    assert [each.message for each in component.problems(state)] == ([problem] if problem else [])
+    assert [each.text for each in component.problems(state)] == ([problem] if problem else [])
     assert component.judge(load(tmp_path, WEBHOOK), statuses).healthy is not bool(problem)
 
 

@@ -96,4 +96,4 @@ def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
 ) -> None:
     facts = {"h": replace(DEBIAN, clusterd=installed, cgroup=cgroup)}
     results = findings(loaded(tmp_path, f"distribution: {distribution}"), facts, {})
-    assert [result.severity for result in results if result.check == "cgroups"] == [severity]
+    assert [result.severity for result in results if result.id == "cgroups"] == [severity]

@@ -197,11 +197,11 @@ def test_check_lists_all_blocked_ports_unless_bootstrap_will_open_them(mode: Fir
     cluster = replace(cluster_of(), firewall=mode)
     probes = {(other.address, port.number): "silent" for other, port in ports.calls(cluster, cluster.host("m1"))}
     facts = {host.name: replace(facts_of(*UFW), port_probes=probes) for host in cluster.hosts}
-    results = {result.check: result for result in findings(cluster, facts, {}) if result.host == "m1"}
+    results = {result.id: result for result in findings(cluster, facts, {}) if result.where == "m1"}
     if mode is FirewallMode.MANAGED:
         assert results["node-ports"].severity is results["firewall"].severity is Severity.OK
     else:
-        assert results["node-ports"].message == (
+        assert results["node-ports"].text == (
             "no connection to m2:22, m2:2181, m2:2888, m2:3888, m2:5050, m2:8080, a1:22, a1:5051, a1:31000-32000"
         )
         assert "firewall: managed" in results["firewall"].fix
@@ -224,8 +224,8 @@ COCKPIT = ("firewalld   services: cockpit ssh", "firewalld_service cockpit 9090"
 )
 def test_check_warns_of_an_internal_port_that_is_open_to_everybody(lines: tuple[str, ...], culprit: str | None) -> None:
     cluster = cluster_of(INVENTORY.replace("marathon], zookeeper_id: 1", "marathon, monitoring], zookeeper_id: 1"))
-    results = [result for result in findings(cluster, {"m1": facts_of(*lines)}, {}) if result.check == "firewall"]
-    warnings = [result.message for result in results if result.severity is not Severity.OK]
+    results = [result for result in findings(cluster, {"m1": facts_of(*lines)}, {}) if result.id == "firewall"]
+    warnings = [result.text for result in results if result.severity is not Severity.OK]
     message = f"{culprit} admits everybody to port 9090 (Prometheus), which is for the cluster only"
     assert warnings == ([message] if culprit else [])
 

@@ -196,7 +196,7 @@ def test_check_says_what_is_not_encrypted(declare, more, phase, severity, words)
     cluster = declare(more)
     [finding] = zookeeper_tls.findings(cluster, servers(cluster, phase))
     assert finding.severity is severity
-    assert words in finding.message
+    assert words in finding.text
 
 
 @pytest.mark.parametrize(("more", "days", "stops"), [(SECURE, 799, False), (SECURE, 801, True), (WITHOUT, 801, False)])

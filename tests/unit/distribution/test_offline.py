@@ -20,13 +20,12 @@ from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledImage, BundleManifest, OfflineBundle, TargetSystem
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
-from mesosctl.inspection.check import CheckResult
 from mesosctl.model import Cluster, DockerSettings, Host, Role, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
 from mesosctl.operations.offline import BundleSource
 from mesosctl.operations.services import start_steps
 from mesosctl.operations.workflow import Step, steps_for
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Delivery, Packages
 from mesosctl.tasks import Stage
 
@@ -249,7 +248,7 @@ class TestOnAHost:
         with pytest.raises(RefusedError, match=why) as refused:
             source.gather_packages(cast(Any, Looked(monkeypatch, "h2", *lines, system=system)), STEPS)
         assert "mesosctl bundle create INVENTORY --os debian:1" in str(refused.value)
-        error = CheckResult(check="package-source", host="h2", severity=Severity.ERROR, message="unreachable")
+        error = Problem("package-source", ("h2",), "unreachable")
         assert source.finding(error).severity is Severity.ERROR
 
     @pytest.mark.parametrize(
@@ -276,11 +275,11 @@ class TestOnAHost:
         with pytest.raises(RefusedError, match=r"h2: there are no bundles for rocky:8 x86_64") as refused:
             source.gather_packages(cast(Any, Looked(monkeypatch, "h2", system=rocky)), STEPS)
         assert "a mirror" in str(refused.value)
-        error = CheckResult(check="package-source", host="h2", severity=Severity.ERROR, message="unreachable")
+        error = Problem("package-source", ("h2",), "unreachable")
         assert "a mirror" in source.finding(error).fix
 
     def test_the_preflight_check_asks_the_bundle(self, made: OfflineBundle) -> None:
-        error = CheckResult(check="package-source", host="h1", severity=Severity.ERROR, message="unreachable")
+        error = Problem("package-source", ("h1",), "unreachable")
         assert BundleSource(made.path).finding(error).severity is Severity.OK
 
 

@@ -33,7 +33,7 @@ def test_a_service_port_in_use_is_a_fault_of_its_host():
     health = ingress.judge(CLUSTER, statuses(Role.INGRESS, ingress.read(printed("ingress")), busy))
     assert not health.healthy
     assert health.trouble == "h2: nginx (pid 7) listens at port 10001, and gets the clients of /web"
-    assert [failure.cause for failure in ingress.failures(busy)] == ["service-port-in-use"]
+    assert [failure.id for failure in ingress.failures(busy)] == ["service-port-in-use"]
 
 
 def test_a_host_s_own_trouble_is_not_taken_for_the_lack_of_marathon_whatever_it_says():

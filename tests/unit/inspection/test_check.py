@@ -25,7 +25,7 @@ from mesosctl.facts.network import IpRoute, NetworkFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts, ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection.check import CHECKS, CheckResult, repair
+from mesosctl.inspection.check import CHECKS, check_of, repair
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inspection.check.host import java_release
 from mesosctl.model import (
@@ -90,41 +90,41 @@ def cluster(**changes: Any) -> Cluster:
     return Cluster(name="c", hosts=HOSTS, path=Path("inventory.yaml"), state_dir=Path("state"), **changes)
 
 
-def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, list[CheckResult]]:
+def look(host: str, made: Cluster | None = None, **changes: Any) -> dict[str, list[Problem]]:
     """The findings on a host whose facts differ from good ones, by check."""
     everyone = {item.name: GOOD for item in HOSTS} | {host: replace(GOOD, **changes)}
-    found: dict[str, list[CheckResult]] = {}
+    found: dict[str, list[Problem]] = {}
     for finding in findings(made or cluster(), everyone, {}):
-        if finding.host == host:
-            found.setdefault(finding.check, []).append(finding)
+        if finding.where == host:
+            found.setdefault(check_of(finding), []).append(finding)
     return found
 
 
 def test_good_hosts_have_nothing_but_ok_in_the_order_of_the_checks() -> None:
-    found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.host]
+    found = [finding for finding in findings(cluster(), {host.name: GOOD for host in HOSTS}, {}) if finding.where]
     assert {finding.severity for finding in found} == {Severity.OK}
     of_hosts = [check for check in CHECKS if check not in (*OF_THE_CLUSTER, "proxy", "proxy-override")]
-    assert [finding.check for finding in found if finding.host == "m1"] == of_hosts
+    assert [finding.id for finding in found if finding.where == "m1"] == of_hosts
 
 
 class TestAuthentication:
     SECRET = Secret("env:S", "s")
 
-    def finding(self, **changes: Any) -> CheckResult:
+    def finding(self, **changes: Any) -> Problem:
         found = findings(cluster(**changes), {host.name: GOOD for host in HOSTS}, {})
-        return next(finding for finding in found if finding.check == "authentication")
+        return next(finding for finding in found if finding.id == "authentication")
 
     def test_an_open_cluster(self) -> None:
         found = self.finding()
-        assert (found.host, found.severity) == ("", Severity.WARNING)
-        assert "2181 (ZooKeeper's clients) can change any app" in found.message
-        assert "5050 (the master), 5051 (the agent) or 8080 (Marathon) can run commands" in found.message
+        assert (found.where, found.severity) == ("", Severity.WARNING)
+        assert "2181 (ZooKeeper's clients) can change any app" in found.text
+        assert "5050 (the master), 5051 (the agent) or 8080 (Marathon) can run commands" in found.text
 
     def test_only_open_ports_are_named(self) -> None:
         mesos = Mesos(authentication=Authentication(credentials={"ops": self.SECRET}))
         zookeeper = Zookeeper(credentials=Credentials("mesos", self.SECRET))
         found = self.finding(mesos=mesos, zookeeper=zookeeper)
-        assert re.findall(r"\d{4,}", found.message) == ["8080"]
+        assert re.findall(r"\d{4,}", found.text) == ["8080"]
         closed = self.finding(
             mesos=mesos, zookeeper=zookeeper, marathon=MarathonSettings(flags={"http_credentials": "ops:secret"})
         )
@@ -278,7 +278,7 @@ def test_findings_follow_from_facts(
 ) -> None:
     found = [finding for finding in look(host, **facts)[check] if finding.severity is severity]
     assert len(found) == 1
-    assert says in found[0].message
+    assert says in found[0].text
     assert bool(found[0].fix) == (severity is not Severity.OK)
 
 
@@ -290,24 +290,24 @@ def test_every_check_has_a_case_that_is_not_in_order() -> None:
 class TestSafety:
     """The safety checks of bootstrap, whichever there are."""
 
-    def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Problem, **changes: Any) -> list[CheckResult]:
+    def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Problem, **changes: Any) -> list[Problem]:
         monkeypatch.setattr(safety_checks, "refusals", lambda cluster, facts, in_steps: list(refusals))
         everyone = {host.name: replace(GOOD, **changes) for host in HOSTS}
-        return [finding for finding in findings(cluster(), everyone, {}) if finding.check == "safety"]
+        return [finding for finding in findings(cluster(), everyone, {}) if check_of(finding) == "safety"]
 
     def test_each_host_that_is_named_has_a_finding(self, monkeypatch: pytest.MonkeyPatch) -> None:
         found = self.findings(monkeypatch, Problem("some-rule", ("m2", "a1"), "its data would go", "keep it"))
-        assert [(finding.host, finding.severity, finding.refusal) for finding in found] == [
-            ("m1", Severity.OK, ""),
+        assert [(finding.where, finding.severity, finding.id) for finding in found] == [
+            ("m1", Severity.OK, "safety"),
             ("m2", Severity.ERROR, "some-rule"),
             ("a1", Severity.ERROR, "some-rule"),
         ]
-        assert (found[1].message, found[1].fix) == ("its data would go", "keep it")
+        assert (found[1].text, found[1].fix) == ("its data would go", "keep it")
 
     def test_findings_about_the_cluster_have_no_host(self, monkeypatch: pytest.MonkeyPatch) -> None:
         refusal = Problem("some-rule", (), "all would go", "wait", may_be_accepted=True)
         [finding] = self.findings(monkeypatch, refusal)
-        assert (finding.host, finding.fix) == ("", "wait; to do it anyway: bootstrap --accept some-rule")
+        assert (finding.where, finding.fix) == ("", "wait; to do it anyway: mesosctl bootstrap --accept some-rule")
 
     def test_a_limited_check_knows_of_the_other_members(self, monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(
@@ -316,8 +316,8 @@ class TestSafety:
             lambda cluster, facts, in_steps: [Problem("seen", (), " ".join(sorted(facts)), "x")],
         )
         found = findings(cluster(), {"m2": GOOD}, {}, {"m1": GOOD})
-        assert {finding.host for finding in found} == {"m2", ""}
-        assert found[-1].message == "m1 m2"
+        assert {finding.where for finding in found} == {"m2", ""}
+        assert found[-1].text == "m1 m2"
 
     def test_an_error_is_reported_once(self) -> None:
         found = look("a1", os_version="11", pythons=(("/usr/bin/python3.9", "3.9.2"),))
@@ -330,14 +330,14 @@ def test_a_port_is_fine_with_the_clusters_own_service() -> None:
     ours = OwnershipFacts(own_ports=frozenset({2181, 5050}))
     assert [finding.severity for finding in look("m1", listeners=mine, ownership=ours)["ports"]] == [Severity.OK]
     other = look("m1", listeners=mine, ownership=OwnershipFacts(own_ports=frozenset({5050})))["ports"]
-    assert "2181 (ZooKeeper's clients) is in use by java, process 7" in other[0].message
+    assert "2181 (ZooKeeper's clients) is in use by java, process 7" in other[0].text
 
 
 def test_a_loopback_listener_is_not_mistaken_for_a_firewall() -> None:
     everyone = {host.name: GOOD for host in HOSTS}
     everyone["a1"] = replace(GOOD, listeners=(ListeningPort(5051, "127.0.0.1", "mesos-agent", 5),))
     everyone["m1"] = replace(GOOD, port_probes={("10.0.0.3", 5051): "refused"})
-    found = [item for item in findings(cluster(), everyone, {}) if (item.check, item.host) == ("node-ports", "m1")]
+    found = [item for item in findings(cluster(), everyone, {}) if (item.id, item.where) == ("node-ports", "m1")]
     assert [item.severity for item in found] == [Severity.OK]
 
 
@@ -354,7 +354,7 @@ def test_contradictions_to_the_inventory_are_errors(
 ) -> None:
     [finding] = look(host, made, **facts)[check]
     assert finding.severity is Severity.ERROR
-    assert says in finding.message
+    assert says in finding.text
 
 
 def test_an_agent_without_the_docker_containerizer_needs_none() -> None:
@@ -367,17 +367,17 @@ def test_an_agent_without_the_docker_containerizer_needs_none() -> None:
 )
 def test_a_host_that_cannot_be_asked(cause: str, checks: list[str]) -> None:
     failure = HostFailure(cause=cause, message="what was seen", fix="what to do")
-    found = [item for item in findings(cluster(), {"m2": GOOD}, {"m1": failure}) if item.host == "m1"]
-    assert [item.check for item in found] == checks
+    found = [item for item in findings(cluster(), {"m2": GOOD}, {"m1": failure}) if item.where == "m1"]
+    assert [item.id for item in found] == checks
     assert found[-1].severity is Severity.ERROR
-    assert found[-1].message == f"{cause}: what was seen"
+    assert found[-1].text == f"{cause}: what was seen"
     assert found[-1].fix == "what to do"
 
 
 def test_a_host_that_is_down_is_not_blamed_on_a_firewall() -> None:
     facts = replace(GOOD, port_probes={("10.0.0.2", 2888): "silent"})
     found = findings(cluster(), {"m1": facts}, {"m2": HostFailure(cause="timeout", message="")})
-    assert [item.severity for item in found if item.check == "node-ports"] == [Severity.OK]
+    assert [item.severity for item in found if item.id == "node-ports"] == [Severity.OK]
 
 
 def test_java_releases() -> None:
@@ -570,7 +570,7 @@ def test_apache_mesos_needs_cgroup_v1(agent: dict[str, Any], severity: Severity)
     its = cluster(distribution="preinstalled", mesos=replace(mesos, agent=replace(mesos.agent, **agent)))
     everyone = {host.name: GOOD for host in HOSTS}
     assert [
-        found.severity for found in findings(its, everyone, {}) if (found.check, found.host) == ("cgroups", "a1")
+        found.severity for found in findings(its, everyone, {}) if (found.id, found.where) == ("cgroups", "a1")
     ] == [severity]
 
 
@@ -578,5 +578,5 @@ def test_a_host_that_cannot_enforce_mem_is_named() -> None:
     enforcing = cluster(tasks=TaskLimits(enforce_mem=True))
     (result,) = look("a1", enforcing, memory_cgroup=False)["cgroups"]
     assert result.severity is Severity.WARNING
-    assert "`tasks.enforce_mem` has no effect on this host" in result.message
+    assert "`tasks.enforce_mem` has no effect on this host" in result.text
     assert look("a1", enforcing)["cgroups"][0].severity is Severity.OK

@@ -35,7 +35,7 @@ def urls(**faults):
 
 def test_a_url_fails_doctor_unless_its_app_is_suspended_or_listed_already():
     ways = urls(good="", suspended="no-task", crashing="task", blocked="task", wrong="certificate")
-    assert [cause.evidence for cause in ways.causes(troubled_apps={"/crashing", "/wrong"})] == [
+    assert [cause.text for cause in ways.causes(troubled_apps={"/crashing", "/wrong"})] == [
         "h1: blocked.example.com/ of /blocked: why",
         "h1: wrong.example.com/ of /wrong: why",
     ]
@@ -52,7 +52,7 @@ def test_only_the_agents_whose_clients_fail_are_named():
         *read_names("a2", "command passed-without-vip\ncontainer no-container"),
     )
     (cause,) = ClientWays(names=probes).causes(troubled_apps=())
-    assert (cause.id, cause.hosts, cause.evidence) == (
+    assert (cause.id, cause.hosts, cause.text) == (
         "names-unusable",
         ("a1",),
         "a1: containers cannot connect to VIPs",

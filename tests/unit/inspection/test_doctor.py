@@ -10,13 +10,13 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from cryptography.x509.oid import NameOID
 
 from mesosctl.facts import assumed
+from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inspection.doctor import diagnose, effects
-from mesosctl.inspection.status import ClusterStatus
+from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem
 from mesosctl.report import HostFailure
 from mesosctl.tasks.mesos import master
 from mesosctl.tasks.mesos.agent import AgentState
@@ -31,8 +31,11 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RUNS = ServiceState(name="zookeeper", state="active", enabled=True)
 
 
-def host(name, mode, **more):
-    return HostStatus(host=name, services=(RUNS,), standings={Role.ZOOKEEPER: ZooKeeperMember(mode=mode)}, **more)
+def host(name, mode, problems=()):
+    problems = tuple(replace(problem, hosts=(name,)) for problem in problems)
+    return HostStatus(
+        host=name, services=(RUNS,), standings={Role.ZOOKEEPER: ZooKeeperMember(mode=mode)}, problems=problems
+    )
 
 
 def causes(*hosts, cluster=CLUSTER, facts=None, findings=()):
@@ -45,7 +48,7 @@ def test_nothing_is_wrong():
 
 
 def test_a_full_disk_explains_the_service_and_the_quorum():
-    problems = (HostFailure(cause="no-space", message="full"), HostFailure(cause="keeps-ending", message="exits"))
+    problems = (Problem("no-space", (), "full"), Problem("keeps-ending", (), "exits"))
     found = causes(host("z1", "", problems=problems), host("z2", "", problems=problems), host("z3", ""))
     assert found == [("no-space", ("z1", "z2"))]
 
@@ -53,15 +56,14 @@ def test_a_full_disk_explains_the_service_and_the_quorum():
 def test_lost_data_explain_why_zookeeper_does_not_run():
     empty = {"/var/lib/zookeeper": DataDirectory(path="/var/lib/zookeeper")}
     lost = replace(assumed("debian"), zookeeper=ZooKeeperFacts(started=True, directories=empty))
-    problems = (HostFailure(cause="keeps-ending", message="myid file is missing"),)
+    problems = (Problem("keeps-ending", (), "myid file is missing"),)
     found = causes(*(host(name, "", problems=problems) for name in NAMES), facts=dict.fromkeys(NAMES, lost))
     assert found == [("zookeeper-data", NAMES)]
 
 
 def test_unreachable_hosts_come_first_and_explain_the_lost_quorum():
     down = [HostStatus(host=name, failure=HostFailure(cause="timeout", message="")) for name in NAMES[:2]]
-    error = {"check": "ssh", "severity": Severity.ERROR, "message": "timeout"}
-    findings = [CheckResult(host=name, **error) for name in NAMES[:2]]
+    findings = [Problem("ssh", (name,), "timeout") for name in NAMES[:2]]
     assert causes(*down, host("z3", ""), findings=findings) == [("ssh", ("z1", "z2"))]
 
 
@@ -147,8 +149,12 @@ def test_an_unregistered_agent_is_not_blamed_on_the_masters():
 
 
 def test_a_taken_port_explains_the_service():
-    taken = CheckResult(host="z1", check="ports", severity=Severity.ERROR, message="2181 is in use")
-    problems = (HostFailure(cause="keeps-ending", message="BindException: Address already in use"),)
+    taken = Problem("ports", ("z1",), "2181 is in use")
+    answer = PrintedValues("N")
+    answer.line("N exits zookeeper")
+    answer.line("N complaint zookeeper BindException: Address already in use")
+    problems = read(answer, HOSTS[0]).problems
+    assert causes(host("z1", "", problems=problems)) == [("keeps-ending", ("z1",))]
     assert causes(host("z1", "", problems=problems), findings=[taken]) == [("ports", ("z1",))]
 
 
@@ -161,7 +167,7 @@ def test_a_lost_quorum_is_named_after_its_causes():
 def test_a_host_that_missed_the_renewal_of_its_certificate():
     installed = {"z1": certificate(NOW + timedelta(days=90)), "z2": certificate(NOW - timedelta(days=1))}
     [cause] = diagnose(CLUSTER, {}, (), ClusterStatus(hosts=()), NOW, installed)
-    assert (cause.what, cause.hosts) == ("expired certificate", ("z2",))
+    assert (cause.title, cause.hosts) == ("expired certificate", ("z2",))
 
 
 def certificate(end):

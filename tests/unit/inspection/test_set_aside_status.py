@@ -30,6 +30,6 @@ def test_an_item_becomes_a_problem_of_the_leader(component: Component, name: str
     answer.line(f"N {name} {base64.b64encode(gzip.compress(body)).decode()}")
     state = component.probe.read(answer)
     (problem,) = component.probe.problems(state)
-    assert (problem.cause, problem.message) == ("set-aside", f"the {kind} {id} is set aside: why")
+    assert (problem.id, problem.text) == ("set-aside", f"the {kind} {id} is set aside: why")
     assert fix in problem.fix
     assert id in json.dumps(component.probe.document(state))

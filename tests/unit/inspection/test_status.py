@@ -17,6 +17,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import services
+from mesosctl.problems import Problem
 from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Service
 from mesosctl.tasks.components import COMPONENTS
@@ -146,16 +147,16 @@ class TestRead:
         disk, zookeeper, agent, marathon = read(
             answer(*lines), HOSTS[0], lambda text: text.replace("pass-1234", "***")
         ).problems
-        assert (disk.cause, disk.message) == ("no-space", "15 MB free in /var/lib/zookeeper")
-        assert (zookeeper.cause, zookeeper.fix) == (disk.cause, disk.fix)
-        assert zookeeper.message.endswith("keeps exiting: Suppressed: java.io.IOException: No space left on device")
-        assert agent.cause == marathon.cause == "keeps-ending"
-        assert agent.message.endswith(": Failed to load flag 'x': password=***")
-        assert marathon.message == "service marathon: the service keeps exiting"
+        assert (disk.id, disk.text) == ("no-space", "15 MB free in /var/lib/zookeeper")
+        assert (zookeeper.id, zookeeper.fix) == (disk.id, disk.fix)
+        assert zookeeper.text.endswith("keeps exiting: Suppressed: java.io.IOException: No space left on device")
+        assert agent.id == marathon.id == "keeps-ending"
+        assert agent.text.endswith(": Failed to load flag 'x': password=***")
+        assert marathon.text == "service marathon: the service keeps exiting"
 
     def test_a_process_that_a_signal_has_stopped(self) -> None:
         (problem,) = read(answer("uptime 5", "stopped mesos-master"), HOSTS[0]).problems
-        assert problem.message.startswith("service mesos-master: its process was stopped by a signal")
+        assert problem.text.startswith("service mesos-master: its process was stopped by a signal")
         assert problem.fix.endswith("--signal=CONT mesos-master")
 
 
@@ -382,3 +383,14 @@ def test_every_service_has_a_stage_of_bootstrap() -> None:
 def test_versions_are_told_by_host_if_they_differ() -> None:
     assert versions_text({"h1": "0.2.0", "h2": "0.2.0"}) == "0.2.0"
     assert versions_text({"h1": "0.1.0", "h2": "0.2.0", "h3": "0.2.0"}) == "0.1.0 on h1; 0.2.0 on h2-h3"
+
+
+def test_problems_keep_the_fields_that_each_place_of_the_document_was_released_with() -> None:
+    problem = Problem("id", ("m1",), "text", "fix", title="title")
+    master = MasterState(standing="leader", set_aside=(problem,))
+    host = HostStatus(host="m1", standings={Role.MASTER: master}, problems=(problem,))
+    document = ClusterStatus(hosts=(host,), out_of_date=problem, disasters=(problem,)).document()
+    assert document["out_of_date"] == {"id": "id", "what": "text", "fix": "fix"}
+    assert document["disasters"] == [{"id": "id", "what": "title", "hosts": ("m1",), "evidence": "text", "fix": "fix"}]
+    [of_host] = document["hosts"]
+    assert of_host["problems"] == of_host["master"]["set_aside"] == [{"cause": "id", "message": "text", "fix": "fix"}]

@@ -21,10 +21,11 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
-from mesosctl.inspection.doctor import Cause, diagnose
+from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
 from mesosctl.model.expiry import Expiry
+from mesosctl.problems import Problem
 from mesosctl.security import certificates
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks import monitoring_service as monitoring
@@ -138,7 +139,7 @@ def test_a_firewall_before_the_tasks_is_one_cause(knocks, verdict, is_repeated):
     server = replace(SERVER, roles=frozenset({Role.MASTER, Role.MARATHON}))
     port_probes = {(AGENT.address, port): outcome for port, outcome in knocks.items()}
     facts = {server.name: replace(assumed("debian"), port_probes=port_probes)}
-    cause = Cause("node-ports", "blocked connections", (server.name,), "", "")
+    cause = Problem("node-ports", (server.name,), "", title="blocked connections")
     cluster = replace(CLUSTER, hosts=(server, AGENT))
     assert work_causes.repeats_probes(cause, cluster, facts, [AgentProbe(AGENT.name, verdict)]) is is_repeated
 
@@ -186,7 +187,7 @@ def test_an_agent_without_its_docker_engine_is_not_green():
     host = read(answer(f"unit mesos-agent {UNIT}", "registered yes", "docker_stopped yes"), AGENT)
     status = ClusterStatus(hosts=(host,))
     assert not status.green
-    assert [problem.cause for problem in host.problems] == ["docker-stopped"]
+    assert [problem.id for problem in host.problems] == ["docker-stopped"]
     assert diagnose(CLUSTER, {}, (), status) == [], "`of_docker` names it, and only once"
 
 

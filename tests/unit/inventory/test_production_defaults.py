@@ -6,7 +6,6 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.editions import EDITIONS, Default
 from mesosctl.inventory.effective import EffectiveSetting, effective_settings
@@ -14,6 +13,7 @@ from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.inventory.yaml_text import flow
 from mesosctl.model import Cluster, Role
+from mesosctl.problems import Problem
 from mesosctl.runtime.agent.containerizer.isolation import isolators
 from mesosctl.runtime.docker.create import ContainerPlace, create_request
 from mesosctl.runtime.flags.agent import AgentFlags
@@ -49,8 +49,8 @@ def effective(text: str) -> dict[str, EffectiveSetting]:
     return {setting.key: setting for setting in effective_settings(loaded.cluster, loaded.lines)}
 
 
-def suggestion(text: str) -> CheckResult:
-    (result,) = (each for each in findings(cluster_of(text), {}, {}) if each.check == "defaults")
+def suggestion(text: str) -> Problem:
+    (result,) = (each for each in findings(cluster_of(text), {}, {}) if each.id == "defaults")
     return result
 
 
@@ -69,9 +69,9 @@ def test_an_existing_inventory_keeps_its_flags_and_check_suggests_the_edition() 
     result = suggestion(PLAIN + "tasks: {log_size: 0B}\n")
     assert result.severity == "warning"
     assert result.fix.startswith("run mesosctl secure, then add `defaults: 1`")
-    assert "tasks.enforce_mem" in result.message
-    assert "tasks.log_size" not in result.message
-    assert "ingress" not in result.message, "it has none"
+    assert "tasks.enforce_mem" in result.text
+    assert "tasks.log_size" not in result.text
+    assert "ingress" not in result.text, "it has none"
 
 
 @pytest.mark.parametrize("default", EDITIONS[1], ids=lambda default: default.key)
@@ -104,7 +104,7 @@ def test_other_distributions_leave_out_what_they_lack_but_stay_secured(distribut
     assert not cluster.with_role(Role.INGRESS)
     assert cluster.mesos.tls
     assert cluster.mesos.authentication
-    assert all(word in suggestion(text).message for word in ("left out", "names.enabled", "the role ingress"))
+    assert all(word in suggestion(text).text for word in ("left out", "names.enabled", "the role ingress"))
 
 
 def test_explicit_settings_that_a_distribution_lacks_are_reported() -> None:

@@ -30,7 +30,6 @@ from mesosctl.clients.volumes import AgentReport, Task
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
-from mesosctl.inspection.check import CheckResult
 from mesosctl.inventory.load import load_inventory
 from mesosctl.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
 from mesosctl.operations import (
@@ -52,7 +51,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.events import Events
 from mesosctl.operations.upgrade import forward
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.problems import Severity
+from mesosctl.problems import Problem
 from mesosctl.transport.http import HttpAnswer
 from tests.unit.cli.test_dry_run import commands
 from tests.unit.expected_files import assert_same
@@ -123,7 +122,7 @@ def with_a_newer_app(workload, patch):
 
 
 def with_a_finding(workload, patch):
-    finding = CheckResult(check="names", host="m1", severity=Severity.ERROR, message="unknown")
+    finding = Problem("names", ("m1",), "unknown")
     patch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
 
 

@@ -11,6 +11,7 @@ from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.planning import Turn, in_order
+from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.status import HostStatus
 
 SERVER = frozenset({Role.ZOOKEEPER, Role.MASTER})
@@ -22,7 +23,7 @@ def turn(name, moves=None, **needs):
 
 
 def order(*turns, leads="m1"):
-    statuses = {leads: HostStatus(host=leads, standings={Role.MASTER: SimpleNamespace(columns=("leader",))})}
+    statuses = {leads: HostStatus(host=leads, standings={Role.MASTER: MasterState(standing="leader")})}
     return [each.host.name for each in in_order(turns, statuses)]
 
 

@@ -90,8 +90,8 @@ def accepts(cluster: Cluster, principal: str, password: str) -> bool:
 
 
 def warnings(cluster: Cluster, check: str, facts: dict[str, Facts] | None = None) -> list[str]:
-    results = [each for each in security.findings(cluster, facts or {}) if each.check == check]
-    return [f"{each.message}; {each.fix}" for each in results if each.severity is Severity.WARNING]
+    results = [each for each in security.findings(cluster, facts or {}) if each.id == check]
+    return [f"{each.text}; {each.fix}" for each in results if each.severity is Severity.WARNING]
 
 
 def test_an_agent_only_host_has_no_secret_but_its_own(declare):
