@@ -20,7 +20,7 @@ try:
     from hypothesis.internal.conjecture import providers
     from hypothesis.internal.constants_ast import Constants
 
-    from tests.scheduling import SHARED, Groups, assign_tier, group_of, module_of, turn
+    from tests.scheduling import SHARED, Groups, assign_tier, group_of, turn
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
@@ -71,7 +71,7 @@ def pytest_collection_finish() -> None:
 
 
 def pytest_runtest_setup(item: pytest.Item) -> None:
-    needs.require(*needs.of_module(module_of(item.nodeid)))
+    needs.require(*needs.of_test(item.nodeid))
 
 
 @pytest.hookimpl(trylast=True)

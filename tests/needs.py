@@ -7,6 +7,7 @@ import os
 import shutil
 import subprocess
 import sys
+import sysconfig
 from fnmatch import fnmatch
 from pathlib import Path
 
@@ -15,19 +16,42 @@ import pytest
 LINUX = "Linux"
 ROOT = "root"
 HOSTS = "local hosts"
-"""Root with all rights, as labs, Docker engines and namespaces need it."""
+"""Root with all rights, as it takes for labs, Docker engines, namespaces and looking into other users' processes."""
 
-OF_MODULES = {
-    "cluster/*": (HOSTS,),
-    "integration/*": (LINUX,),
+OF_TESTS = {
+    "cluster/": (HOSTS,),
+    "integration/": (LINUX,),
+    "integration/test_access.py::*through_a_container": (HOSTS,),
+    "integration/test_agent_recovery.py::*_disk": (HOSTS,),
+    "integration/test_cli_app.py::test_over_ssh": (ROOT, "/usr/sbin/sshd"),
+    "integration/test_cli_release": (ROOT, "haproxy"),
+    "integration/test_collection": (HOSTS,),
+    "integration/test_forwarder": (HOSTS,),
     "integration/test_group_users": (HOSTS,),
-    "integration/test_ingress*": (ROOT, "haproxy", "curl"),
+    "integration/test_ingress": (ROOT, "haproxy", "curl"),
     "integration/test_isolation": (HOSTS,),
+    "integration/test_marathon_health": ("socat", "openssl"),
+    "integration/test_marathon_https": ("keytool",),
     "integration/test_name_lookups": (HOSTS, "busybox", "unbound"),
-    "integration/test_names*": (HOSTS, "haproxy", "unbound"),
+    "integration/test_names": (HOSTS, "haproxy", "unbound"),
+    "integration/test_nested.py::test_it_is_*its_parent": (HOSTS,),
+    "integration/test_offline_apt": ("apt-get", "gpg"),
+    "integration/test_persistent_volume.py::test_a_pod": (HOSTS,),
+    "integration/test_proxy_ca.py::test_downloads": (ROOT, "squid"),
     "integration/test_proxy_trial": ("tinyproxy", "curl", "git", "strace"),
+    "integration/test_pymesos": ("gcc", f"{sysconfig.get_path('include')}/Python.h"),
+    "integration/test_task_processes.py::*its_secrets": (HOSTS,),
+    "integration/test_task_user": (HOSTS,),
+    "integration/*_of_another_user": (HOSTS,),
+    "unit/cli/test_lab.py::test_an_engine_ends": (HOSTS,),
+    "unit/components/*::test_apaches_start_scripts_are_replaced": (ROOT,),
+    "unit/components/*::test_git_reads": ("git",),
+    "unit/components/*::test_hosts_without_systemd_get": ("shellcheck",),
+    "unit/protocol/test_golden_replay.py::*agent/GET_files_browse": (ROOT,),  # the recorded files belong to root
+    "unit/protocol/test_golden_replay.py::*agent/LIST_FILES": (ROOT,),
+    "unit/transport/test_openssh.py::test_any_lines": (ROOT,),  # our default login is root, that of ssh is the user
 }
-"""Any other word than the three above is a program, or the path of a file."""
+"""By the beginning of a test's id. Any other word than the three above is a program, or the path of a file."""
 
 
 def require(*needs: str) -> None:
@@ -37,8 +61,8 @@ def require(*needs: str) -> None:
             pytest.skip(f"needs {lacking}")
 
 
-def of_module(module: str) -> list[str]:
-    return [need for pattern, needs in OF_MODULES.items() if fnmatch(module, pattern) for need in needs]
+def of_test(node_id: str) -> list[str]:
+    return [need for start, needs in OF_TESTS.items() if fnmatch(node_id, f"tests/{start}*") for need in needs]
 
 
 @functools.cache

@@ -120,7 +120,9 @@ def _json_error(error: json.JSONDecodeError, name: str) -> UsageError:
     if error.doc.startswith(("//", "/*", "#"), error.pos):
         fix = 'remove it, write it as a field ("_comment": "…"), or use YAML'
         return UsageError("is not valid JSON: JSON has no comments", where=place, fix=fix)
-    if error.doc.startswith(("}", "]"), error.pos) and error.doc[: error.pos].rstrip().endswith(","):
+    # Python 3.13 points at the comma, earlier releases at the bracket.
+    before, comma, _ = error.doc[: error.pos + 1].rpartition(",")
+    if comma and error.doc[len(before) + 1 :].lstrip().startswith(("}", "]")):
         return UsageError("is not valid JSON: JSON has no comma after the last item", where=place, fix="remove it")
     return UsageError(f"is not valid JSON: {error.msg}", where=place)
 

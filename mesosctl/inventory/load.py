@@ -7,7 +7,6 @@ from dataclasses import field
 from pathlib import Path
 
 from mesosctl.frozen import frozen
-from mesosctl.inventory import other_formats
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
@@ -113,7 +112,10 @@ def _cluster(text: str, path: Path, reader: SettingsReader, alone: Mapping[str, 
     if root is None:
         if not reader.findings:
             reader.error(nodes.Mark(1, 1), "the inventory is empty", expected=INVENTORY.expected)
-        elif mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
+            return None
+        from mesosctl.inventory import other_formats  # only a broken file needs it
+
+        if mistake := other_formats.explain(text, list(reader.findings)[-1].mark):
             reader.findings = {mistake: None}
         return None
     values = INVENTORY.values(with_canonical_keys(root), (), reader)

@@ -89,16 +89,21 @@ START_TIMEOUT = 60.0
 """Seconds for our own engine to answer, and to stop."""
 
 
+def require_root_and_docker() -> None:
+    """Raises RefusedError."""
+    if os.geteuid() != 0:
+        raise RefusedError("a lab needs root", fix="run it with sudo")
+    if not shutil.which("docker"):
+        raise RefusedError("a lab needs a Docker engine, and docker is not installed", fix=INSTALL)
+
+
 def running_engine() -> DockerEngine | None:
     """The engine that the labs use, or None if there is none yet.
 
     That is our own while it has labs, restarted if the machine was rebooted; otherwise the one that runs. Raises
     RefusedError if this machine cannot host a lab at all.
     """
-    if os.geteuid() != 0:
-        raise RefusedError("a lab needs root", fix="run it with sudo")
-    if not shutil.which("docker"):
-        raise RefusedError("a lab needs a Docker engine, and docker is not installed", fix=INSTALL)
+    require_root_and_docker()
     if SOCKET.exists() and OWN.answers():
         return OWN
     if _has_labs():

@@ -12,7 +12,15 @@ from collections.abc import Mapping
 
 from mesosctl.distribution.debian import Release
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.lab.docker import OWN, DockerEngine, DockerError, engine, running_engine, stop_own_engine
+from mesosctl.lab.docker import (
+    OWN,
+    DockerEngine,
+    DockerError,
+    engine,
+    require_root_and_docker,
+    running_engine,
+    stop_own_engine,
+)
 from mesosctl.lab.hosts import Lab, LabHost, each, wait_for_ssh
 from mesosctl.lab.image import ImageKind, ensure
 from mesosctl.lab.inventory import inventory_text
@@ -62,6 +70,7 @@ def up(
         )
     if not 1 <= hosts <= MAX_HOSTS:
         raise UsageError(f"a lab has 1 to {MAX_HOSTS} hosts, not {hosts}")
+    require_root_and_docker()  # before the lock, which only root can take
     with locked("labs", lambda: progress("waiting for another lab to start")):
         docker = engine(progress)
         if name in _names(docker):

@@ -58,6 +58,8 @@ def client_context(path: str | None, password: str | None, *, ignore_hostname: b
     """The context for requests to the leader, whose certificate must be signed by a trusted one of ours or of the
     system's."""
     context = ssl.create_default_context()
+    # Python 3.13 turns this on. A certificate without key identifiers would stop working when its host is upgraded.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     if path is not None:
         keystore = read_keystore(path, password)
         for certificate in (*keystore.chain, *keystore.trusted):

@@ -628,7 +628,10 @@ def test_a_driver_that_does_not_read(monkeypatch: pytest.MonkeyPatch, caplog: py
     monkeypatch.setattr(link, "MAX_WAITING_BYTES", 2**20)
 
     async def scenario() -> None:
+        writers = []  # newer Pythons close a writer that nobody refers to
+
         def stop_reading(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            writers.append(writer)
             writer.transport.pause_reading()
 
         server = await asyncio.start_server(stop_reading, "127.0.0.1", 0)
