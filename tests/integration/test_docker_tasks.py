@@ -212,9 +212,41 @@ def test_a_kill_is_sigterm_then_sigkill(master: FakeMaster, agent: AgentProcess)
         ends[status.task_id.value] = (status.state, status.message)
     assert ends == {
         "a": ("TASK_KILLED", "Container exited with status 0"),
-        "b": ("TASK_KILLED", "Container exited with status 137"),
+        "b": ("TASK_KILLED", "Container exited with status 137; killed after its grace period of 0.5 s"),
     }
     assert "stopped" in agent.sandbox("a").joinpath("stdout").read_text()
+
+
+SERVER = """\
+trap 'touch stopping; wait; echo stopped; exit' $1
+(until [ -e stopping ]; do sleep 0.1; done; sleep 0.5; echo job done) &
+echo ready
+wait
+"""
+"""Like Celery, it lets its worker finish a job, which a signal to that worker would lose."""
+
+
+def test_the_program_of_a_shell_gets_the_signal_and_stops_its_own_workers(
+    master: FakeMaster, agent: AgentProcess
+) -> None:
+    cases = {
+        "plain": ("sh server TERM", ()),
+        "script": ("sh -c 'sh server TERM; echo next'", ()),
+        "background": ("sh server TERM & sleep 1000", ()),
+        "own-signal": ("sh server INT", (Parameter("stop-signal", "SIGINT"),)),
+        "init": ("sh server TERM", (Parameter("init", "true"),)),
+    }
+    for name, (line, parameters) in cases.items():
+        command = f"cd /tmp; cat >server <<'END'\n{SERVER}END\n{line}; echo next"
+        docker = Docker(IMAGE, parameters=parameters)
+        master.run(name, command, container=container(docker), kill_policy=KillPolicy(DurationInfo(30 * 10**9)))
+    for name in cases:
+        eventually(lambda name=name: "ready" in _text(agent.sandbox(name) / "stdout"))  # type: ignore[misc]
+        master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID(name)))
+    ends = {status.task_id.value: (status.state, status.message) for status in (ended(master) for _ in cases)}
+    assert ends == dict.fromkeys(cases, ("TASK_KILLED", "Container exited after the stop signal"))
+    for name in cases:
+        assert _text(agent.sandbox(name) / "stdout").endswith("ready\njob done\nstopped\n"), name
 
 
 def _text(path: Path) -> str:

@@ -17,6 +17,7 @@ import msgspec
 
 from mesosctl.runtime.docker.create import ContainerPlace
 from mesosctl.runtime.docker.engine import Engine, EngineError
+from mesosctl.runtime.docker.shell_stop import freeze_shell, signal_number, stop_programs
 from mesosctl.runtime.process.task_process import SHELL, with_environment
 from mesosctl.runtime.protocol.basics import Label, Labels
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerStatus, NetworkInfo
@@ -53,6 +54,9 @@ class DockerContainer:
         self._place = place
         self._stop_signal = "SIGTERM"
         self._signalled = False
+        self._killed = False
+        self._programs_stopped = False
+        """They have ended in time, and only their frozen shell was killed."""
         self.address: str | None = None
         """The container's own address, if it does not use the host's."""
 
@@ -87,8 +91,21 @@ class DockerContainer:
     async def signal(self, number: int) -> None:
         """Ask the container to stop (with SIGTERM, or the signal that its image names), or kill it (SIGKILL)."""
         self._signalled = True
-        name = self._stop_signal if number == Signals.SIGTERM else Signals(number).name
-        await self._engine.kill(self._place.name, name)
+        if number == Signals.SIGTERM:
+            await self._stop()
+        else:
+            self._killed = True
+            await self._engine.kill(self._place.name, Signals(number).name)
+
+    async def _stop(self) -> None:
+        details = await self._inspect()
+        pid, number = details["State"]["Pid"], signal_number(self._stop_signal)
+        if freeze_shell(pid, details["Id"], number, has_init=bool(details["HostConfig"].get("Init"))):
+            await stop_programs(pid, number)
+            self._programs_stopped = not self._killed
+            await self._engine.kill(self._place.name, "SIGKILL")
+        else:
+            await self._engine.kill(self._place.name, self._stop_signal)
 
     async def execute(self, command: CommandInfo) -> int:
         """Run a command inside and return its exit code. Raises OSError if that cannot be done."""
@@ -111,6 +128,8 @@ class DockerContainer:
 
     async def _end(self) -> Ended:
         """Return the exit of the container. The engine may learn a moment later that it ran out of memory."""
+        if self._programs_stopped:
+            return Ended(0, "Container exited after the stop signal")
         for _ in range(_MEMORY_TRIES):
             details = await self._inspect()
             if details["State"]["ExitCode"] != _KILLED or self._signalled or details["State"].get("OOMKilled"):

@@ -19,11 +19,12 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime.clock import Clock, Timer
-from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID, Labels
+from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID, Label, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.containers import ContainerStatus, KillPolicy
 from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.tasks import CheckStatusInfo, TaskInfo, TaskState, TaskStatus
+from mesosctl.runtime.task_labels import KILLED_AFTER
 
 if TYPE_CHECKING:
     from mesosctl.runtime.executor.checks.machine import CheckProber, TaskChecks
@@ -74,8 +75,10 @@ class TaskLife:
         self._overdue = False
         self._checks: TaskChecks | None = None
         self._last: TaskStatus
-        self._unhealthy = False
-        """It is being killed because the health check failed too often."""
+        self._fatal_result: str | None = None
+        """The last result of its health check, if it is being killed because that failed too often."""
+        self._exceeded_grace: float | None = None
+        """The grace period in seconds, once it has run out."""
         self._update(TaskState.TASK_STARTING)
 
     @property
@@ -132,8 +135,12 @@ class TaskLife:
             state, reason = TaskState.TASK_KILLED, None
         else:
             state, reason = TaskState.TASK_FAILED if status else TaskState.TASK_FINISHED, None
-        message = message or f"Command {describe(status)}"
-        self._update(state, message, reason, healthy=False if self._unhealthy else None)
+        message = self._fatal_result or message or f"Command {describe(status)}"
+        labels = None
+        if self._exceeded_grace:
+            message += f"; killed after its grace period of {self._exceeded_grace:g} s"
+            labels = Labels((Label(KILLED_AFTER, f"{self._exceeded_grace:g}"),))
+        self._update(state, message, reason, healthy=False if self._fatal_result else None, labels=labels)
 
     def kill(self, grace_seconds: float) -> None:
         """Send SIGTERM once. Every further kill only changes the time of the SIGKILL."""
@@ -149,7 +156,12 @@ class TaskLife:
         if self._escalation:
             self._escalation.cancel()
         left = self._killed_at + grace_seconds - self._clock.monotonic()
-        self._escalation = self._clock.after(max(0.0, left), lambda: self._command.signal(signal.SIGKILL))
+        self._escalation = self._clock.after(max(0.0, left), lambda: self._escalate(grace_seconds))
+
+    def _escalate(self, grace_seconds: float) -> None:
+        if self._running:
+            self._exceeded_grace = grace_seconds
+        self._command.signal(signal.SIGKILL)
 
     def agent_lost(self) -> None:
         """Pause the checks: nobody receives their results, and some need the agent."""
@@ -159,10 +171,10 @@ class TaskLife:
         if self._checks and self._running and not self.is_killed:
             self._checks.resume()
 
-    def health_changed(self, healthy: bool, *, must_kill: bool) -> None:
-        self._observe(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy)
+    def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
+        self._observe(Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED, healthy=healthy, message=cause)
         if must_kill:
-            self._unhealthy = True
+            self._fatal_result = cause
             self.kill(self.grace_seconds)
 
     def check_changed(self, status: CheckStatusInfo) -> None:
@@ -221,9 +233,9 @@ class TaskLife:
         )
         self._report(self._last)
 
-    def _observe(self, reason: TaskStatus.Reason, **seen: bool | CheckStatusInfo) -> None:
+    def _observe(self, reason: TaskStatus.Reason, **seen: bool | str | CheckStatusInfo | None) -> None:
         """Report the result of a check, together with all earlier ones."""
-        self._last = replace(self._last, reason=reason, message=None, **seen)
+        self._last = replace(self._last, reason=reason, **seen)
         self._report(self._last)
 
 

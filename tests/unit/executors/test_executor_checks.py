@@ -6,14 +6,16 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
+import msgspec
 import pytest
 
 from mesosctl.runtime.executor.checks.machine import TaskChecks
-from mesosctl.runtime.executor.checks.probes import LoopProber, connects, http_status
+from mesosctl.runtime.executor.checks.probes import LoopProber, http_status
 from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, Target, TcpTarget
-from mesosctl.runtime.protocol.basics import AgentID, TaskID
+from mesosctl.runtime.protocol.basics import AgentID, Label, Labels, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, NetworkInfo
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
+from mesosctl.runtime.task_labels import CHECK_REPORTS_EARLY
 from tests.clock import SimulatedClock
 
 COMMAND = CommandInfo(value="true")
@@ -46,7 +48,8 @@ class Bench:
         self.clock = SimulatedClock(0.0)
         self.tried: list[tuple[float, Target]] = []
         self.given_up: list[float] = []
-        self.reports: list[tuple[float, bool, bool]] = []
+        self.reports: list[tuple[float, bool | None, bool]] = []
+        self.causes: list[str | None] = []
         self.statuses: list[tuple[float, CheckStatusInfo]] = []
         self._script = script
         self.checks = TaskChecks(info, self.clock, self, self)
@@ -59,7 +62,8 @@ class Bench:
         timer = self.clock.after(1.0, lambda: done(result))  # type: ignore[arg-type]
         return timer.cancel
 
-    def health_changed(self, healthy: bool, *, must_kill: bool) -> None:
+    def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
+        self.causes.append(cause)
         self.reports.append((self.clock.now(), healthy, must_kill))
 
     def check_changed(self, status: CheckStatusInfo) -> None:
@@ -244,19 +248,18 @@ def test_the_prober_gives_results_or_says_why_not() -> None:
 
         async def result(target: Target) -> Result:
             done: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
-            prober.probe(target, done.set_result)
+            prober.probe(target, lambda result, problem="": done.set_result(result))
             return await done
 
         async with server({"/x": "HTTP/1.1 200 OK\r\n\r\n"}) as port:
             assert await result(HttpTarget(port, "x")) == 200
             assert await result(TcpTarget(port)) is True
-            assert await connects("127.0.0.1", port)
         assert problems == []
         assert await result(TcpTarget(port)) is False
         assert await result(HttpTarget(port)) is None
         assert await result(CommandTarget(COMMAND)) == 7
         assert await result(CommandTarget(CommandInfo(value="missing"))) is None
-        assert len(problems) == 2
+        assert problems == [f"Connection refused by 127.0.0.1:{port}", "missing"]
 
     asyncio.run(probe())
 
@@ -280,3 +283,31 @@ def test_a_try_that_was_given_up_has_no_result() -> None:
         assert (killed, results) == ([True], [])
 
     asyncio.run(probe())
+
+
+def test_each_new_cause_in_the_grace_period_is_reported_on_request() -> None:
+    labels = Labels((Label(CHECK_REPORTS_EARLY, "true"),))
+    bench = Bench(msgspec.structs.replace(task(health(grace=100)), labels=labels), [2, 2, HANGS, 0])
+    bench.clock.advance(60)
+    assert bench.causes == ["The check's command returned 2", "No answer within 5 s", None]
+    assert [healthy for _, healthy, _ in bench.reports] == [None, None, True]
+
+
+@pytest.mark.parametrize(
+    ("host_name", "location", "status"),
+    [
+        (None, "https://127.0.0.1:{port}/", 301),
+        ("localhost", "https://localhost/", 301),
+        ("localhost", "http://127.0.0.1:1/", 301),
+        ("localhost", "http://localhost/gone", 410),
+        ("localhost", "/gone", 410),
+    ],
+)
+def test_a_redirect_that_is_meant_for_a_proxy_is_the_answer(host_name: str | None, location: str, status: int) -> None:
+    async def ask() -> int:
+        answers = {"/gone": "HTTP/1.1 410 Gone\r\n\r\n"}
+        async with server(answers) as port:
+            answers["/"] = f"HTTP/1.1 301 Moved\r\nLocation: {location.format(port=port)}\r\n\r\n"
+            return await http_status(f"http://127.0.0.1:{port}/", host_name)
+
+    assert asyncio.run(ask()) == status

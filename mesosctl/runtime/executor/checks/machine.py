@@ -13,19 +13,32 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from mesosctl.runtime.clock import Clock, Timer
-from mesosctl.runtime.executor.checks.targets import Result, Target, check_target, health_target, is_success
+from mesosctl.runtime.executor.checks.targets import (
+    Result,
+    ResultHandler,
+    Target,
+    check_target,
+    describe_failure,
+    health_target,
+    is_success,
+)
+from mesosctl.runtime.protocol.basics import Labels
 from mesosctl.runtime.protocol.tasks import CheckInfo, CheckStatusInfo, HealthCheck, TaskInfo
+from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY, label_value
 
 
 class CheckProber(Protocol):
-    def probe(self, target: Target, done: Callable[[Result], None]) -> Callable[[], None]:
+    def probe(self, target: Target, done: ResultHandler) -> Callable[[], None]:
         """Try a target. `done` is called once, later. Returns a function that cancels the attempt; `done` is not
         called then."""
 
 
 class Observer(Protocol):
-    def health_changed(self, healthy: bool, *, must_kill: bool) -> None:
-        """Called with a result of the health check that must be reported. `must_kill`: it failed too often."""
+    def health_changed(self, healthy: bool | None, cause: str | None, *, must_kill: bool) -> None:
+        """Called with a result of the health check that must be reported, and the cause of a failure.
+
+        `healthy` is None for a failure in the grace period. `must_kill`: it failed too often.
+        """
 
     def check_changed(self, status: CheckStatusInfo) -> None: ...
 
@@ -37,7 +50,7 @@ class TaskChecks:
         """Raises ValueError if a check is not valid."""
         self._rhythms: list[_Rhythm] = []
         if task.health_check:
-            health = _Health(task.health_check, clock, observer)
+            health = _Health(task.health_check, task.labels, clock, observer)
             self._rhythms.append(_Rhythm(_pace(task.health_check), clock, prober, health.target, health.heard))
         if task.check:
             check = _Check(task.check, observer)
@@ -77,7 +90,7 @@ class _Check:
         self._observer = observer
         self._last = check_status(info, None)
 
-    def heard(self, result: Result) -> None:
+    def heard(self, result: Result, problem: str = "") -> None:
         status = check_status(self._info, result)
         if status != self._last:
             self._last = status
@@ -85,8 +98,10 @@ class _Check:
 
 
 class _Health:
-    def __init__(self, info: HealthCheck, clock: Clock, observer: Observer) -> None:
-        self.target = health_target(info)
+    def __init__(self, info: HealthCheck, labels: Labels | None, clock: Clock, observer: Observer) -> None:
+        self.target = health_target(info, label_value(labels, CHECK_HOST))
+        self._reports_early = label_value(labels, CHECK_REPORTS_EARLY) is not None
+        self._early_cause = ""
         self._info = info
         self._clock = clock
         self._observer = observer
@@ -95,16 +110,21 @@ class _Health:
         self._failures = 0
         """Consecutive failures."""
 
-    def heard(self, result: Result) -> None:
+    def heard(self, result: Result, problem: str = "") -> None:
         if is_success(self.target, result):
             if not self._was_healthy or self._failures:
-                self._observer.health_changed(True, must_kill=False)
+                self._observer.health_changed(True, None, must_kill=False)
             self._was_healthy = True
             self._failures = 0
-        elif self._was_healthy or self._clock.monotonic() >= self._grace_ends:
+            return
+        cause = problem or describe_failure(self.target, result)
+        if self._was_healthy or self._clock.monotonic() >= self._grace_ends:
             self._failures += 1
             must_kill = self._failures >= self._info.consecutive_failures
-            self._observer.health_changed(False, must_kill=must_kill)
+            self._observer.health_changed(False, cause, must_kill=must_kill)
+        elif self._reports_early and cause != self._early_cause:
+            self._early_cause = cause
+            self._observer.health_changed(None, cause, must_kill=False)
 
 
 @dataclass(frozen=True)
@@ -123,9 +143,7 @@ def _pace(check: CheckInfo | HealthCheck) -> _Pace:
 class _Rhythm:
     """Tries a target repeatedly, one attempt at a time."""
 
-    def __init__(
-        self, pace: _Pace, clock: Clock, prober: CheckProber, target: Target, heard: Callable[[Result], None]
-    ) -> None:
+    def __init__(self, pace: _Pace, clock: Clock, prober: CheckProber, target: Target, heard: ResultHandler) -> None:
         self._pace = pace
         self._clock = clock
         self._prober = prober
@@ -153,13 +171,13 @@ class _Rhythm:
 
     def _too_late(self) -> None:
         self._stop_trying()
-        self._done(None)
+        self._done(None, f"No answer within {self._pace.timeout:g} s")
 
-    def _done(self, result: Result) -> None:
+    def _done(self, result: Result, problem: str = "") -> None:
         self._give_up = None
         self._timer.cancel()
         self._timer = self._clock.after(self._pace.interval, self._try)
-        self._heard(result)
+        self._heard(result, problem)
 
     def _stop_trying(self) -> None:
         if self._give_up:

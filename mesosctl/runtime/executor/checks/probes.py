@@ -8,10 +8,11 @@ from collections.abc import Awaitable, Callable
 from urllib.parse import urljoin, urlsplit
 
 from mesosctl.runtime.addresses import address_text
-from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, Target, TcpTarget
+from mesosctl.runtime.executor.checks.targets import CommandTarget, HttpTarget, Result, ResultHandler, Target, TcpTarget
 from mesosctl.runtime.protocol.containers import CommandInfo
 
 MAX_REDIRECTIONS = 50
+_REDIRECTS = (301, 302, 303, 307, 308)
 _MAX_HEAD_BYTES = 64 * 1024
 
 RunCommand = Callable[[CommandInfo], Awaitable[int]]
@@ -29,25 +30,35 @@ class LoopProber:
         self._host = host
         self._tries: set[asyncio.Task[None]] = set()
 
-    def probe(self, target: Target, done: Callable[[Result], None]) -> Callable[[], None]:
+    def probe(self, target: Target, done: ResultHandler) -> Callable[[], None]:
         task = asyncio.get_running_loop().create_task(self._probe(target, done))
         self._tries.add(task)
         task.add_done_callback(self._tries.discard)
         return lambda: _cancel(task)
 
-    async def _probe(self, target: Target, done: Callable[[Result], None]) -> None:
-        result: Result = None
+    async def _probe(self, target: Target, done: ResultHandler) -> None:
         try:
-            match target:
-                case CommandTarget():
-                    result = await self._run_command(target.command)
-                case HttpTarget():
-                    result = await http_status(_url(target, self._address(is_ipv6=target.is_ipv6)))
-                case TcpTarget():
-                    result = await connects(self._address(is_ipv6=target.is_ipv6), target.port)
+            result = await self._result(target)
         except (OSError, ValueError, LookupError, EOFError) as error:
-            self._failed(str(error))
-        done(result)
+            problem = "Connection closed without an answer" if isinstance(error, EOFError) else str(error)
+            if isinstance(target, TcpTarget):
+                done(False, problem)
+            else:
+                self._failed(problem)
+                done(None, problem)
+        else:
+            done(result)
+
+    async def _result(self, target: Target) -> Result:
+        match target:
+            case CommandTarget():
+                return await self._run_command(target.command)
+            case HttpTarget():
+                return await http_status(_url(target, self._address(is_ipv6=target.is_ipv6)), target.host_name)
+            case TcpTarget():
+                _, writer = await _connect(self._address(is_ipv6=target.is_ipv6), target.port)
+                writer.close()
+                return True
 
     def _address(self, *, is_ipv6: bool) -> str:
         return self._host or ("::1" if is_ipv6 else "127.0.0.1")
@@ -62,46 +73,55 @@ def _url(target: HttpTarget, host: str) -> str:
     return f"{target.scheme}://{address_text(host, target.port)}{path}"
 
 
-async def connects(host: str, port: int) -> bool:
-    """Check whether a TCP connection is accepted."""
+async def _connect(
+    host: str, port: int, tls_name: str | None = None
+) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    """Open a connection, with TLS if there is a name to ask for. Raises OSError."""
+    context = ssl._create_unverified_context() if tls_name else None
     try:
-        _, writer = await asyncio.open_connection(host, port)
-    except OSError:
-        return False
-    writer.close()
-    return True
+        return await asyncio.open_connection(host, port, ssl=context, server_hostname=tls_name, limit=_MAX_HEAD_BYTES)
+    except ConnectionRefusedError:
+        raise ConnectionRefusedError(f"Connection refused by {address_text(host, port)}") from None
 
 
-async def http_status(url: str) -> int:
+async def http_status(url: str, host_name: str | None = None) -> int:
     """Return the status of a GET. Follows redirects, does not verify certificates (as Apache Mesos' `curl -L -k`).
 
     Raises OSError, EOFError and ValueError if there is no such answer.
     """
     for _ in range(MAX_REDIRECTIONS + 1):
-        status, location = await _get(url)
-        if location is None or status not in (301, 302, 303, 307, 308):
+        status, location = await _get(url, host_name)
+        following = _redirected(url, location, host_name) if location and status in _REDIRECTS else None
+        if following is None:
             return status
-        url = urljoin(url, location)
+        url = following
     raise ValueError(f"More than {MAX_REDIRECTIONS} redirects")
 
 
-async def _get(url: str) -> tuple[int, str | None]:
+def _redirected(url: str, location: str, host_name: str | None) -> str | None:
+    """Return the URL to request next, or None if the redirect itself is the task's answer."""
+    asked, target = urlsplit(url), urlsplit(urljoin(url, location))
+    if target.netloc not in (asked.netloc, host_name):
+        # A public name leads to the ingress, where the previous release would answer for this task.
+        return None if host_name else target.geturl()
+    if target.scheme != asked.scheme:
+        return None  # the app expects a proxy to provide TLS: its own port cannot speak both protocols
+    return target._replace(netloc=asked.netloc).geturl()
+
+
+async def _get(url: str, host_name: str | None) -> tuple[int, str | None]:
     parts = urlsplit(url)
     if parts.scheme not in ("http", "https") or parts.hostname is None:
         raise ValueError(f"Cannot request '{url}'")
     secure = parts.scheme == "https"
-    reader, writer = await asyncio.open_connection(
-        parts.hostname,
-        parts.port or (443 if secure else 80),
-        ssl=ssl._create_unverified_context() if secure else None,
-        limit=_MAX_HEAD_BYTES,
-    )
+    tls_name = (host_name or parts.hostname) if secure else None
+    reader, writer = await _connect(parts.hostname, parts.port or (443 if secure else 80), tls_name)
     try:
         path = f"{parts.path or '/'}{'?' + parts.query if parts.query else ''}"
         if any(character.isspace() for character in path):
             raise ValueError(f"The path '{path}' has spaces")
         writer.write(
-            f"GET {path} HTTP/1.1\r\nHost: {parts.netloc}\r\nUser-Agent: mesos-executor\r\nAccept: */*\r\n"
+            f"GET {path} HTTP/1.1\r\nHost: {host_name or parts.netloc}\r\nUser-Agent: mesos-executor\r\nAccept: */*\r\n"
             "Connection: close\r\n\r\n".encode()
         )
         try:

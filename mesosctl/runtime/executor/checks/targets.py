@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
+from typing import Protocol
+
 import msgspec
 
 from mesosctl.runtime.protocol.containers import CommandInfo, NetworkInfo
@@ -21,6 +24,8 @@ class HttpTarget(msgspec.Struct, frozen=True):
     path: str = ""
     scheme: str = "http"
     is_ipv6: bool = False
+    host_name: str | None = None
+    """Sent instead of the task's address."""
 
 
 class TcpTarget(msgspec.Struct, frozen=True):
@@ -33,6 +38,11 @@ class TcpTarget(msgspec.Struct, frozen=True):
 Target = CommandTarget | HttpTarget | TcpTarget
 Result = int | bool | None
 """None: no result, because it took too long or could not be tried."""
+
+
+class ResultHandler(Protocol):
+    def __call__(self, result: Result, problem: str = "", /) -> None:
+        """`problem` says why there was no answer."""
 
 
 def check_target(check: CheckInfo) -> Target:
@@ -48,7 +58,7 @@ def check_target(check: CheckInfo) -> Target:
             raise ValueError("The check has no valid type")
 
 
-def health_target(check: HealthCheck) -> Target:
+def health_target(check: HealthCheck, host_name: str | None = None) -> Target:
     """Raises ValueError if the check lacks what its type needs."""
     ipv6 = NetworkInfo.Protocol.IPv6
     match check.type:
@@ -56,7 +66,7 @@ def health_target(check: HealthCheck) -> Target:
             return CommandTarget(check.command)
         case HealthCheck.Type.HTTP if check.http:
             http = check.http
-            return HttpTarget(http.port, http.path or "", http.scheme or "http", http.protocol is ipv6)
+            return HttpTarget(http.port, http.path or "", http.scheme or "http", http.protocol is ipv6, host_name)
         case HealthCheck.Type.TCP if check.tcp:
             return TcpTarget(check.tcp.port, check.tcp.protocol is ipv6)
         case _:
@@ -74,3 +84,15 @@ def is_success(target: Target, result: Result) -> bool:
             return 200 <= result < 400
         case TcpTarget():
             return bool(result)
+
+
+def describe_failure(target: Target, result: Result) -> str:
+    """Describe a result that is not a success, in the words of Marathon's own checks."""
+    if result is None or isinstance(target, TcpTarget):
+        return "No answer"
+    if isinstance(target, CommandTarget):
+        return f"The check's command returned {result}"
+    try:
+        return f"{result} {HTTPStatus(result).phrase}"
+    except ValueError:
+        return f"HTTP status {result}"

@@ -1,0 +1,19 @@
+"""Labels by which Marathon and the bundled executors exchange what Mesos' messages have no field for.
+
+Other executors and frameworks ignore them.
+"""
+
+from __future__ import annotations
+
+from mesosctl.runtime.protocol.basics import Labels
+
+CHECK_HOST = "mesosctl.health-check.host"
+"""On a task: the host name that its HTTP health check sends."""
+CHECK_REPORTS_EARLY = "mesosctl.health-check.reports-early"
+"""On a task: failures in the grace period are reported too, in updates that have a message but no `healthy`."""
+KILLED_AFTER = "mesosctl.killed-after"
+"""On the last status of a task that did not stop in time: its grace period, in seconds."""
+
+
+def label_value(labels: Labels | None, key: str) -> str | None:
+    return next((label.value for label in labels.labels if label.key == key), None) if labels else None
