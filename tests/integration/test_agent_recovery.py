@@ -249,11 +249,11 @@ def test_changed_flags(site: Site) -> None:
     site.start("--attributes=rack:r1")
     site.running("a", f"exec {SLEEP}49")
     site.kill()
-    site.launch("--attributes=rack:r2")
+    site.launch("--attributes=rack:r2", "--reconfiguration_policy=equal")
     assert site.agent.process.wait(60) == 1
     text = site.agent.log.read_text()
     assert "Failed to perform recovery: Incompatible agent info detected." in text
-    assert f"rm -f {site.meta / 'slaves' / 'latest'}" in text
+    assert "start once with --recover=cleanup" in text
     assert_no_traceback(text)
     assert len(processes_of(f"{SLEEP}49")) == 1
     site.launch("--attributes=rack:r2", "--reconfiguration_policy=additive")
@@ -265,7 +265,11 @@ def test_changed_flags(site: Site) -> None:
     assert [running.task.task_id.value for running in register.tasks] == ["a"]
     site.kill()
 
-    site.launch("--attributes=rack:r1;size:9", "--recover=cleanup")
+    register = site.start("--attributes=rack:r3", "--hostname=renamed")
+    assert (register.agent.id, register.agent.hostname, len(register.tasks)) == (AGENT_ID, "renamed", 1)
+    site.kill()
+
+    site.launch("--reconfiguration_policy=equal", "--recover=cleanup")
     assert site.agent.process.wait(60) == 0
     assert processes_of(f"{SLEEP}49") == []
     assert site.start("--attributes=rack:r2").agent.id is None

@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import msgspec
 
+RESOURCE = "resource"
+"""The kind of an item that says of which resource an agent has less than is in use or reserved."""
+
 
 class SetAside(msgspec.Struct, frozen=True):
     kind: str

@@ -8,8 +8,8 @@ places() {
 	grep -hoE '^(server\.[0-9]+|dataDir|dataLogDir|clientPort)=.*|MESOS_(work_dir|quorum|zk|master)=.*|--zk [^ ]+' "$1" | tr -d "\"'" | sort
 }
 
-# identity FILE: what an agent compares with its checkpoint. It does not start with less than it has had since.
-identity() { grep -hE 'MESOS_(attributes|resources|domain)=' "$1" 2>/dev/null | sort; }
+# identity FILE: what an agent compares with its checkpoint. Before 0.5, it does not start if that has changed.
+identity() { grep -hE 'MESOS_(attributes|resources|domain|hostname|port)=' "$1" 2>/dev/null | sort; }
 
 # trust FILE: what decides whom a server talks to. One that returned to former values could not join the others.
 trust() {

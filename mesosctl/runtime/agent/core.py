@@ -16,7 +16,7 @@ import msgspec
 from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent import events
+from mesosctl.runtime.agent import capacity, events
 from mesosctl.runtime.agent.admission import missing_volume, refusal, unauthorized
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.checkpoint import CheckpointWriter, NoStore, Store
@@ -43,6 +43,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.containers import ContainerInfo, KillPolicy
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState, TaskStatus
+from mesosctl.runtime.resources import Resources, covering, unclaimed
 from mesosctl.runtime.version import VERSION
 
 log = logging.getLogger(__name__)
@@ -82,6 +83,8 @@ class Agent:
         self, info: AgentInfo, settings: Settings, clock: Clock, effects: AgentEffects, store: Store | None = None
     ) -> None:
         self.info = info
+        self.real_resources = Resources.of(info.resources)
+        """Those of its flags and its machine. `info` has more while more is held; see `capacity`."""
         self.master: MasterInfo | None = None
         """Set while the agent is registered."""
         self._informed: str | None = None
@@ -191,6 +194,24 @@ class Agent:
         self._checkpoint.resources(stored)
         self.checkpointed, self._stored, self.set_aside = resources, stored, unusable
         self._effects.keep_volumes(before, stored)
+        if not Resources.of(self.info.resources).contains(unclaimed(Resources.of(resources))):
+            self._claim_held()  # reserved just before this agent came back smaller
+
+    def release_claims(self) -> bool:
+        """Stop claiming what it lacks and nothing holds any more. Returns whether it must register again for that."""
+        claimed = Resources.of(self.info.resources)
+        if claimed == self.real_resources:
+            return False
+        self._claim_held()
+        return Resources.of(self.info.resources) != claimed
+
+    def _claim_held(self) -> None:
+        held = capacity.held(self.checkpointed, (executor for _, executor in self.registry.executors()))
+        claimed = covering(self.real_resources, held)
+        if claimed != Resources.of(self.info.resources):
+            self.info = replace(self.info, resources=claimed.messages())
+            for shortfall in capacity.shortfalls(self.real_resources, claimed):
+                log.warning("Not enough %s: %s", shortfall.id, shortfall.reason)
 
     def _missing_volume(self, info: ExecutorInfo, tasks: tuple[TaskInfo, ...]) -> tuple[TaskState, Ending] | None:
         """Return how tasks end that need a volume which is set aside, after another attempt to create it."""
@@ -386,10 +407,14 @@ class Agent:
         self.checkpointed = self._stored = found.resources
         self.set_aside = self._effects.prepare_volumes(found.resources, found.resources)
         self.starts = found.starts
-        if found.info is None:
-            return
+        if found.info is not None:
+            self._recover_identity(found)
+        self._claim_held()
+
+    def _recover_identity(self, found: RecoveredState) -> None:
+        assert found.info is not None
         assert found.info.id is not None
-        self.info = found.info
+        self.info, self.real_resources = found.info, Resources.of(found.info.resources)
         self.registry.agent_id = found.info.id
         self._checkpoint.agent(self.info)
         executors = restore(self.registry, found)

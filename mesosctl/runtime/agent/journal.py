@@ -77,7 +77,8 @@ class Journal:
         if not folder.joinpath(AGENT_INFO).exists() or folder.joinpath(AGENT_INFO).read_bytes() != info:
             write_durably(folder / AGENT_INFO, info)
         latest = self._meta / LATEST
-        if not latest.is_symlink() or os.readlink(latest) != agent_id:
+        # Only once: `bootstrap` removes the link of a running agent that is to restart as a new one.
+        if self._folder != folder and not (latest.is_symlink() and os.readlink(latest) == agent_id):
             new = latest.with_name(".latest")
             new.unlink(missing_ok=True)
             new.symlink_to(agent_id)

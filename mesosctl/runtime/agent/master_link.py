@@ -103,6 +103,7 @@ class MasterLink:
         self._clock = clock
         self._outgoing: asyncio.Queue[agent_protocol.FromAgent] | None = None
         self._watchdog: Timer | None = None
+        self._response: aiohttp.ClientResponse | None = None
         self._leaves = False
         self.withheld = agent_protocol.Withheld()
 
@@ -110,6 +111,11 @@ class MasterLink:
         """Tell this master, and every later one, what not to offer."""
         self.withheld = withheld
         self.send(agent_protocol.Pong(withheld))
+
+    def register_again(self) -> None:
+        """Close the connection, because only a registration tells the master of changed resources."""
+        if self._response is not None:
+            self._response.close()
 
     def send(self, message: agent_protocol.FromAgent) -> None:
         """Send a message. Dropped while not registered: whatever must not be lost is repeated after registration."""
@@ -186,6 +192,7 @@ class MasterLink:
                 text = (await response.text()).strip()
                 log.warning("The master at %s responded with status %d: %s", self._url, response.status, text)
                 return False
+            self._response = response
             try:
                 return await self._read(response, admitted)
             finally:

@@ -24,6 +24,7 @@ import msgspec
 from aiohttp import web
 
 from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
+from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.agent.records import ExecutorState
@@ -36,6 +37,7 @@ from mesosctl.runtime.http.authentication import permit_of
 from mesosctl.runtime.http.common_endpoints import view_route
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.runtime.resources import Resources
 
 Json = dict[str, Any]
 T = TypeVar("T")
@@ -96,13 +98,13 @@ class VolumeApi:
 
     def _set_aside(self, request: web.Request) -> SetAsideItems:
         permit = permit_of(request)
-        return SetAsideItems(
-            tuple(
-                SetAside("volume", persistence_id(unusable.volume), unusable.reason)
-                for unusable in self._agent.set_aside
-                if permit.allows("view_roles", role_of(unusable.volume))
-            )
+        volumes = (
+            SetAside("volume", persistence_id(unusable.volume), unusable.reason)
+            for unusable in self._agent.set_aside
+            if permit.allows("view_roles", role_of(unusable.volume))
         )
+        lacking = shortfalls(self._agent.real_resources, Resources.of(self._agent.info.resources))
+        return SetAsideItems((*volumes, *lacking))
 
     async def _restore(self, request: web.Request) -> web.Response:
         """Nothing is awaited between the checks and the change, so no task can start in between."""

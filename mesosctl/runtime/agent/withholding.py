@@ -57,8 +57,10 @@ class Withholding:
             self._master.withhold(self._withheld())
 
     async def run(self) -> None:
-        """Give ports and disks back once they are free. Never returns."""
+        """Give ports and disks back once they are free, and drop claims that have ended. Never returns."""
         while True:
+            if self._agent.master and self._agent.release_claims():
+                self._master.register_again()
             if watched := set(self._ports):
                 freed = watched - (await self._listeners()).keys()
                 self._ports -= freed

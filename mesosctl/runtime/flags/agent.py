@@ -133,7 +133,9 @@ class AgentFlags(MesosFlags):
         SWITCH, "Make other groups pull an image themselves if it was pulled with a login that a task brought along."
     )
     reconfiguration_policy: str = flag(
-        TEXT, "equal", "What may change while the agent keeps its id: nothing (equal), or additions only (additive)."
+        TEXT,
+        "any",
+        "What may change while the agent keeps its id: anything (any), additions (additive) or nothing (equal).",
     )
     recover: str = flag(
         TEXT,

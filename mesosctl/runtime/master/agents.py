@@ -8,7 +8,7 @@ from functools import partial
 
 import msgspec
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_news, agent_protocol
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.master.actions import Abort, AgentAdded, AgentRemoved, CloseAgent, ToAgent
 from mesosctl.runtime.master.agent_reconciler import AgentReconciler
@@ -22,7 +22,7 @@ from mesosctl.runtime.master.tasks import MasterTasks
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, TimeInfo
 from mesosctl.runtime.protocol.scheduler import Event
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
-from mesosctl.runtime.resources import Resources, ResourcesError, with_checkpointed
+from mesosctl.runtime.resources import Resources, ResourcesError, covering, with_checkpointed
 
 log = logging.getLogger(__name__)
 
@@ -86,10 +86,9 @@ class Agents:
         if self._state.options.require_agent_domain and message.agent.domain is None:
             self._refuse(stream, "The master requires that agents have a domain")
             return
-        if known := self._state.agents.get(agent_id):
-            # The newest reservations and volumes may not have reached it before its connection broke.
-            message = msgspec.structs.replace(message, checkpointed=known.checkpointed)
         try:
+            if known := self._state.agents.get(agent_id):
+                message = _with_reservations(message, known)
             total = total_resources(message)
         except ResourcesError as error:
             self._refuse(stream, str(error))
@@ -155,6 +154,8 @@ class Agents:
             self.remove(other, "a new agent registered at the same address", "registered")
         self._state.unreachable.pop(agent.id, None)
         self._state.recovered.pop(agent.id, None)
+        if not agent.reregistered:
+            self._give_up_predecessors(agent)
         known = self._state.agents.get(agent.id)
         if known is not None:
             self._leave(known)
@@ -177,6 +178,8 @@ class Agents:
         )
         if known is not None:
             self._state.tell(agent, agent_protocol.Checkpoint(agent.checkpointed))
+        if agent.reregistered:
+            self._describe(agent)
         self._reconciler.reconcile(agent, message)
         self._state.allocator.add_agent(agent.id, agent.info, agent.total, dict(agent.used))
         self._state.allocator.withhold(agent.id, message.withheld)
@@ -187,6 +190,16 @@ class Agents:
         self._ping(agent)
         if not is_open:
             self.disconnected(stream)
+
+    def _describe(self, agent: RegisteredAgent) -> None:
+        for framework in self._state.frameworks.values():
+            if agent_news.are_wanted(framework.info):
+                self._state.send(framework, agent_news.event(agent.info))
+
+    def _give_up_predecessors(self, agent: RegisteredAgent) -> None:
+        """After a failover, stop waiting for agents whose address a new one has taken."""
+        for predecessor in [other for other in self._state.recovered.values() if other.pid == agent.pid]:
+            self._give_up(predecessor)
 
     def _is_unwanted(self, agent: RegisteredAgent) -> bool:
         """Check whether an operator or a timeout excluded the agent while the registry was written."""
@@ -393,6 +406,17 @@ class Agents:
     def _rescind_offers(self, agent: RegisteredAgent) -> None:
         for offer in [*agent.offers.values()]:
             self._offers.rescind(offer)
+
+
+def _with_reservations(message: agent_protocol.Register, known: RegisteredAgent) -> agent_protocol.Register:
+    """Add the newest reservations and volumes, which may not have reached the agent before its connection broke.
+
+    If it has come back too small for them, a refusal would end all its tasks. Raises ResourcesError.
+    """
+    info, resources = message.agent, Resources.of(message.agent.resources)
+    if (claimed := covering(resources, Resources.of(known.checkpointed))) != resources:
+        info = msgspec.structs.replace(info, resources=claimed.messages())
+    return msgspec.structs.replace(message, agent=info, checkpointed=known.checkpointed)
 
 
 def total_resources(message: agent_protocol.Register) -> Resources:

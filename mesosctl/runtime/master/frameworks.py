@@ -7,7 +7,7 @@ import logging
 import msgspec
 
 from mesosctl.master_limits import FRAMEWORKS
-from mesosctl.runtime import agent_protocol, probe_names
+from mesosctl.runtime import agent_news, agent_protocol, probe_names
 from mesosctl.runtime.master.actions import (
     CloseScheduler,
     FrameworkAdded,
@@ -251,6 +251,10 @@ class Frameworks:
         )
         self._state.send(framework, Event(type=Event.Type.SUBSCRIBED, subscribed=subscribed))
         self._beat(framework)
+        if agent_news.are_wanted(framework.info):
+            for agent in self._state.agents.values():
+                if agent.reregistered:
+                    self._state.send(framework, agent_news.event(agent.info))
         self._offers.allocate_soon()
 
     def _beat(self, framework: Framework) -> None:

@@ -8,6 +8,7 @@ import logging
 import time
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterable, Callable
+from ipaddress import ip_address
 from typing import Protocol
 
 import msgspec
@@ -134,7 +135,7 @@ class Server:
         if not isinstance(register, agent_protocol.Register):
             raise Refusal(400, "An agent has to register first")
         describe(request, "REGISTER_AGENT", register.agent.hostname, changes=True)
-        self._authorize_agent(permit_of(request), register.agent)
+        self._authorize_agent(permit_of(request), register.agent, request.remote)
         stream_id, stream = str(uuid.uuid4()), RecordStream()
         self._agents[stream_id] = stream
         self.delegation_keys[stream_id] = register.delegation_key
@@ -148,13 +149,15 @@ class Server:
             del self._agents[stream_id], self.delegation_keys[stream_id]
             self.master.agent_disconnected(stream_id)
 
-    def _authorize_agent(self, permit: Permit, agent: AgentInfo) -> None:
-        """Raises Refusal (403)."""
+    def _authorize_agent(self, permit: Permit, agent: AgentInfo, peer: str | None) -> None:
+        """`peer` is the address that it connects from. Raises Refusal (403)."""
         permit.require("register_agents")
         permit.require("reserve_resources", static_roles(agent.resources))
         if permit.login and permit.login.host:
             # With another agent's id it would take over that agent's tasks.
             known = self.master.known_agent(agent.id.value) if agent.id else None
+            if known and peer == known.ip and not ip_address(known.ip).is_loopback:
+                known = None  # it is the same machine, so it may have been renamed
             for hostname in (agent.hostname, *([known.info.hostname] if known else [])):
                 if hostname.lower() != permit.login.host.lower():
                     raise permit.refusal(f"register as '{hostname}', only as '{permit.login.host}'")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_news, agent_protocol
 from mesosctl.runtime.agent_protocol import TERMINAL
 from mesosctl.runtime.master.actions import TaskAdded, TaskUpdated
 from mesosctl.runtime.master.records import Capability, Framework, MasterExecutor, MasterTask, RegisteredAgent
@@ -102,6 +102,8 @@ class MasterTasks:
         self._state.send(self._state.frameworks[executor.framework_id], Event(type=Event.Type.FAILURE, failure=failure))
 
     def executor_message(self, agent: RegisteredAgent, message: agent_protocol.ExecutorMessage) -> None:
+        if message.executor_id == agent_news.EXECUTOR_ID:
+            return  # an agent could give itself a name that its login does not allow
         framework = self._state.frameworks.get(message.framework_id.value)
         self._count("executor_to_framework_message", is_valid=framework is not None)
         if framework is not None:

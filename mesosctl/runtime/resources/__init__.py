@@ -3,7 +3,7 @@
 from mesosctl.runtime.resources.algebra import Resources, counts, summary
 from mesosctl.runtime.resources.amounts import Quantities, ResourcesError
 from mesosctl.runtime.resources.kinds import Form
-from mesosctl.runtime.resources.operations import Conversion, apply, conversions, with_checkpointed
+from mesosctl.runtime.resources.operations import Conversion, apply, conversions, covering, unclaimed, with_checkpointed
 from mesosctl.runtime.resources.roles import check_role
 
 __all__ = [
@@ -16,6 +16,8 @@ __all__ = [
     "check_role",
     "conversions",
     "counts",
+    "covering",
     "summary",
+    "unclaimed",
     "with_checkpointed",
 ]

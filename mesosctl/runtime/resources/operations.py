@@ -52,11 +52,26 @@ def with_checkpointed(resources: Iterable[Resource], checkpointed: Iterable[Reso
     total = Resources.of(resources)
     for resource in checkpointed:
         made = Resources.of([resource])
-        base = made.without_volumes()
-        while base.checkpointed():
-            base = base.pop_reservation()
-        total = Conversion(base, made).apply(total)
+        total = Conversion(unclaimed(made), made).apply(total)
     return total
+
+
+def unclaimed(resources: Resources) -> Resources:
+    """Return what resources were before they were allocated, reserved dynamically or made into volumes."""
+    base = resources.unallocated().without_volumes()
+    while reserved := base.checkpointed():
+        base = base - reserved + reserved.pop_reservation()
+    return base
+
+
+def covering(resources: Resources, held: Resources) -> Resources:
+    """Return an agent's resources, enlarged just enough to contain those that are `held`.
+
+    A MOUNT disk cannot be split, so it keeps the size with which it is held.
+    """
+    missing = unclaimed(held) - resources
+    resized = {kind for kind, _ in missing.items() if kind.whole}
+    return resources.filter(lambda kind: kind not in resized) + missing
 
 
 def conversions(operation: Offer.Operation) -> tuple[Conversion, ...]:

@@ -21,6 +21,7 @@ import pytest
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import journal as journal_module
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
+from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.checkpoint import LATEST, META
 from mesosctl.runtime.agent.journal import FileChange, Journal, apply, replay
 from mesosctl.runtime.agent.master_link import MasterLink
@@ -322,7 +323,7 @@ def test_checkpoints_that_cannot_be_read(tmp_path: Path) -> None:
         find(str(tmp_path), strict=True, boot_id="b")
     assert str(updates) in str(refused.value)
     assert "--no-strict" in str(refused.value)
-    assert f"rm -f {tmp_path / META / LATEST}" in str(refused.value)
+    assert "set `strict: false`" in str(refused.value)
     found = find(str(tmp_path), strict=False, boot_id="b")
     assert [each.info.task_id.value for run in found.frameworks[0].runs for each in run.tasks] == ["a"]
 
@@ -595,7 +596,9 @@ def test_several_users_work_in_one_volume(tmp_path: Path) -> None:
 def test_changed_flags_after_a_reboot_and_another_start(tmp_path: Path) -> None:
     """The agent is a new one, also where it starts again before any master has admitted it."""
     first_agent(tmp_path)
-    flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
+    flags, _ = load(
+        AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--reconfiguration_policy=equal"], {}
+    )
     boot_id = tmp_path / META / "boot_id"
     boot_id.unlink()
     with pytest.raises(RecoveryError, match="Incompatible agent info"):
@@ -693,10 +696,45 @@ def test_reservations_and_volumes_are_kept(tmp_path: Path) -> None:
     first.agent.from_master(agent_protocol.Checkpoint(made))
     assert first.kept == first.agent.registration().checkpointed == made
     assert find(str(tmp_path), strict=True, boot_id="b").resources == made
-    flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
+    flags, _ = load(
+        AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}", "--reconfiguration_policy=equal"], {}
+    )
     same_boot = tmp_path / META / "boot_id"
     same_boot.unlink()
     with pytest.raises(RecoveryError, match="Checkpointed resources are incompatible"):
         take_over(flags, info("disk:63"))
     tmp_path.joinpath(META, LATEST).unlink()
     assert take_over(flags, info("disk:64")).resources == made
+
+
+@pytest.mark.parametrize("rebooted", [False, True])
+def test_a_shrunken_agent_keeps_its_id_and_claims_only_what_is_held(tmp_path: Path, rebooted: bool) -> None:
+    find(str(tmp_path), strict=True, boot_id="earlier" if rebooted else None)
+    first = Bench(checkpoint=True, store=Disk(tmp_path))
+    first.agent.from_master(agent_protocol.Checkpoint((volume("one"),)))
+    first.run(msgspec.structs.replace(task("a"), resources=Resources.parse("cpus:2").messages()))
+    flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
+    smaller = msgspec.structs.replace(info("cpus:1;disk:10"), hostname="renamed", port=first.agent.info.port)
+    agent = Bench(checkpoint=True, store=Disk(tmp_path), found=take_over(flags, smaller)).agent
+
+    cpus = 1 if rebooted else 2
+    claimed = Resources.of(agent.registration().agent.resources)
+    assert (agent.info.id, agent.info.hostname) == (AGENT_ID, "renamed")
+    assert claimed == Resources.parse(f"cpus:{cpus};disk:64")
+    reasons = {item.id: item.reason for item in shortfalls(agent.real_resources, claimed)}
+    assert reasons["disk"] == "tasks and reservations need 64 MB, but the agent has 10 MB"
+    assert not agent.release_claims()
+
+    agent.from_master(agent_protocol.Checkpoint(()))
+    assert agent.release_claims()
+    assert Resources.of(agent.info.resources) == Resources.parse(f"cpus:{cpus};disk:10")
+
+
+def test_only_an_agent_without_tasks_may_change_its_port(tmp_path: Path) -> None:
+    first = Bench(checkpoint=True, store=Disk(tmp_path))
+    flags, _ = load(AgentFlags, ["--master=127.0.0.1:1", f"--work_dir={tmp_path}"], {})
+    moved = msgspec.structs.replace(first.agent.info, port=6051)
+    assert take_over(flags, moved).info == moved
+    first.run(task("a"))
+    with pytest.raises(RecoveryError, match="drain the agent first"):
+        take_over(flags, moved)

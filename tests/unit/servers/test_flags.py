@@ -222,6 +222,10 @@ def test_the_inventory_knows_what_values_are_refused(flags: type[Flags], program
             )
 
 
+OWN_DEFAULTS = {"agent": {"reconfiguration_policy": "any"}, "master": {}}
+"""Values that Apache Mesos does not have."""
+
+
 @pytest.mark.parametrize(("flags", "program"), [(AgentFlags, "agent"), (MasterFlags, "master")])
 def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> None:
     defaults = {name: flag.default for name, flag in (flags.accepted_declarations() | flags.declarations()).items()}
@@ -230,7 +234,7 @@ def test_defaults_are_values_of_their_kind(flags: type[Flags], program: str) -> 
         if default is not None and kind in KINDS:
             assert KINDS[kind].parse(default) == default, name
         elif default is not None and kind:
-            assert default in kind.split("|"), name
+            assert default in (*kind.split("|"), OWN_DEFAULTS[program].get(name)), name
 
 
 def test_the_inventory_knows_the_isolators() -> None:
@@ -279,7 +283,7 @@ def test_shown_as_recorded(flags: type[Flags], program: str) -> None:
     shown = load(flags, [f"--{name}={recorded[name]}" for name in given], {})[0].shown()
     for name in DEFAULTS_OF_THE_RECORDING[program]:
         shown[name] = recorded[name]
-    assert shown == recorded
+    assert shown == recorded | OWN_DEFAULTS[program]
 
 
 @pytest.mark.parametrize("program", ["master", "agent"])

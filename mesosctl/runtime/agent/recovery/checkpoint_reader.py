@@ -135,15 +135,6 @@ def forget(work_dir: str) -> None:
     Path(work_dir, META, LATEST).unlink(missing_ok=True)
 
 
-def remedy(work_dir: str) -> str:
-    """Instructions for an agent that cannot recover, in the words of Apache Mesos."""
-    return (
-        "To restart this agent with a new agent id instead, do as follows:\n"
-        f"rm -f {Path(work_dir, META, LATEST)}\n"
-        "This ensures that the agent does not recover old live executors."
-    )
-
-
 def restore(registry: TaskRegistry, recovered: RecoveredState) -> list[tuple[FrameworkRecord, ExecutorRecord]]:
     """Fill the task registry. Returns the executors that had not completed, as if all their containers still ran."""
     executors = []
@@ -206,8 +197,8 @@ class _CheckpointReader:
     def complain(self, problem: str) -> None:
         if self._strict:
             raise RecoveryError(
-                f"Cannot read a checkpoint: {problem}\nStart with --no-strict to skip unreadable checkpoints. "
-                + remedy(str(self._meta.parent))
+                f"Cannot read a checkpoint: {problem}\nStart with --no-strict to skip unreadable checkpoints; "
+                "with mesosctl, set `strict: false` in mesos.agent.flags and run `mesosctl bootstrap`."
             )
         self.errors += 1
         log.warning("Skipping an unreadable checkpoint: %s", problem)

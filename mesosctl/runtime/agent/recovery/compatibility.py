@@ -1,7 +1,7 @@
 """Checks whether an agent may keep its id after its flags have changed: `--reconfiguration_policy`.
 
-The rules are those of Apache Mesos (src/slave/compatibility.cpp), except for resources that the agent detects itself:
-in Mesos, a resized disk keeps an agent from starting.
+`equal` and `additive` are the policies of Apache Mesos (src/slave/compatibility.cpp), except for resources that the
+agent detects itself: in Mesos, a resized disk keeps an agent from starting. The default, `any`, is our own.
 """
 
 from __future__ import annotations
@@ -16,8 +16,8 @@ from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.resources.amounts import Amount, Ranges, covers, scalar_text
 from mesosctl.runtime.views import attributes_view
 
-EQUAL, ADDITIVE = "equal", "additive"
-POLICIES = (EQUAL, ADDITIVE)
+ANY, EQUAL, ADDITIVE = "any", "equal", "additive"
+POLICIES = (ANY, EQUAL, ADDITIVE)
 log = logging.getLogger(__name__)
 
 
@@ -42,7 +42,7 @@ def keep_found(given: str | None, policy: str, previous: AgentInfo, current: Age
             old,
             f"--reconfiguration_policy={ADDITIVE} would offer the added resources"
             if new.contains(old)
-            else "only a new agent can offer less",
+            else "without --reconfiguration_policy it would offer less",
         )
         kept += old
     return msgspec.structs.replace(current, resources=kept.messages())
@@ -50,6 +50,8 @@ def keep_found(given: str | None, policy: str, previous: AgentInfo, current: Age
 
 def incompatible(policy: str, previous: AgentInfo, current: AgentInfo) -> str | None:
     """Say why `current` may not take over from `previous`, or None if it may. The ids are not compared."""
+    if policy == ANY:
+        return None
     return _different(previous, current) if policy == EQUAL else _less(previous, current)
 
 

@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import logging
 from dataclasses import replace
-from pathlib import Path
 
 import msgspec
 
-from mesosctl.runtime.agent.checkpoint import META, RESOURCES
-from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveryError, find, forget, remedy
-from mesosctl.runtime.agent.recovery.compatibility import POLICIES, incompatible, keep_found
+from mesosctl.runtime.agent.recovery.checkpoint_reader import RecoveredState, RecoveryError, find, forget
+from mesosctl.runtime.agent.recovery.compatibility import ANY, POLICIES, incompatible, keep_found
 from mesosctl.runtime.agent.recovery.processes import find_pids
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.protocol.cluster import AgentInfo
-from mesosctl.runtime.resources import ResourcesError, with_checkpointed
+from mesosctl.runtime.resources import Resources, ResourcesError, unclaimed, with_checkpointed
 
 log = logging.getLogger(__name__)
 
 RECONNECT, CLEANUP = "reconnect", "cleanup"
 MAX_REREGISTRATION_SECONDS = 15.0
+_WAYS_OUT = (
+    "Start without --reconfiguration_policy to keep the agent's id and its tasks. To end the tasks and become a new "
+    f"agent instead, start once with --recover={CLEANUP}."
+)
 
 
 def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
@@ -37,16 +39,15 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
     if not 0 <= flags.executor_reregistration_timeout <= MAX_REREGISTRATION_SECONDS:
         raise ValueError("Expected --executor_reregistration_timeout to be not more than 15secs")
     recovered = find(flags.work_dir, strict=flags.strict, completed=flags.max_completed_executors_per_framework)
-    if recovered.info and not recovered.rebooted:
-        info = keep_found(flags.resources, flags.reconfiguration_policy, recovered.info, info)
-    try:
-        with_checkpointed(info.resources, recovered.resources)
-    except ResourcesError as error:
-        raise RecoveryError(
-            f"Checkpointed resources are incompatible with those of this agent: {error}\n"
-            "Start with resources that contain them, or remove "
-            f"{Path(flags.work_dir, META, RESOURCES)} with the volumes."
-        ) from None
+    if flags.recover == CLEANUP and recovered.info:
+        info = recovered.info  # it only ends the tasks, which no change of flags should prevent
+    elif flags.reconfiguration_policy == ANY:
+        _require_disks(info, recovered)
+        _require_port(info, recovered)
+    else:
+        if recovered.info and not recovered.rebooted:
+            info = keep_found(flags.resources, flags.reconfiguration_policy, recovered.info, info)
+        _require_reserved(info, recovered)
     if recovered.info is None:
         return recovered
     problem = incompatible(flags.reconfiguration_policy, recovered.info, info)
@@ -55,6 +56,37 @@ def take_over(flags: AgentFlags, info: AgentInfo) -> RecoveredState:
         forget(flags.work_dir)
         return replace(recovered, info=None, frameworks=[])
     if problem:
-        raise RecoveryError(f"{problem}\n{remedy(flags.work_dir)}")
+        raise RecoveryError(f"{problem}\n{_WAYS_OUT}")
     find_pids(recovered)
     return replace(recovered, info=msgspec.structs.replace(info, id=recovered.info.id))
+
+
+def _require_disks(info: AgentInfo, recovered: RecoveredState) -> None:
+    """A data disk that has left the flags may be unmounted, and a database would then find its volume empty."""
+    disks = {kind.disk for kind, _ in Resources.of(info.resources).items()}
+    volumes = unclaimed(Resources.of(recovered.resources).persistent_volumes())
+    if lost := volumes.filter(lambda kind: kind.disk is not None and kind.disk not in disks):
+        raise RecoveryError(
+            f"Persistent volumes are on disks that this agent no longer has: {lost}\nAdd them to --resources."
+        )
+
+
+def _require_port(info: AgentInfo, recovered: RecoveredState) -> None:
+    """Executors look for their agent at the port that they were started with."""
+    if recovered.info is None or recovered.rebooted or recovered.info.port == info.port:
+        return
+    if any(not run.completed for framework in recovered.frameworks for run in framework.runs):
+        raise RecoveryError(
+            f"Incompatible agent info detected.\nport: {recovered.info.port} -> {info.port}\n"
+            "Running tasks would lose their agent. Start with the previous port, and drain the agent first."
+        )
+
+
+def _require_reserved(info: AgentInfo, recovered: RecoveredState) -> None:
+    try:
+        with_checkpointed(info.resources, recovered.resources)
+    except ResourcesError as error:
+        raise RecoveryError(
+            f"Checkpointed resources are incompatible with those of this agent: {error}\n"
+            "Start with resources that contain them, or without --reconfiguration_policy."
+        ) from None
