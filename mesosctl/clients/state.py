@@ -8,6 +8,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime
 
 from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec
@@ -296,7 +297,7 @@ def _app_state(app: AppAnswer, queued: Waiting | None) -> AppState:
     return AppState(
         id=app.id,
         wanted=app.instances,
-        instances=tuple(_app_instance(task, configured_at) for task in tasks),
+        instances=tuple(_unless_absent(_app_instance(task, configured_at), app.diagnosis) for task in tasks),
         checked=bool(app.health_checks),
         version=app.version,
         deployments=tuple(deployment.id for deployment in app.deployments),
@@ -322,7 +323,8 @@ def _pod_state(
         id=pod.id,
         wanted=int((spec.get("scaling") or {}).get("instances", 1)),
         instances=tuple(
-            _pod_instance(instance, checked=checked, outdated=number < old) for number, instance in enumerate(launched)
+            _unless_absent(_pod_instance(instance, checked=checked, outdated=number < old), pod.diagnosis)
+            for number, instance in enumerate(launched)
         ),
         checked=checked,
         version=str(spec.get("version", "")),
@@ -332,6 +334,13 @@ def _pod_state(
         diagnosis=pod.diagnosis,
         crash_loop=crash_loop,
     )
+
+
+def _unless_absent(instance: Instance, diagnosis: Diagnosis | None) -> Instance:
+    """Marathon keeps the last known state for load balancers. People must not take it for the present one."""
+    if diagnosis and instance.host in diagnosis.absent_hosts:
+        return replace(instance, state="TASK_UNREACHABLE", healthy=None)
+    return instance
 
 
 def _is_only_reserved(task: AppTask) -> bool:

@@ -187,6 +187,8 @@ class AppHealthCheck(msgspec.Struct, frozen=True):
     delaySeconds: int = 15
     ignoreHttp1xx: bool | None = None
     ipProtocol: Literal["IPv4", "IPv6"] = "IPv4"
+    host: str | None = None
+    """The host name that an HTTP check sends, instead of the task's address."""
 
 
 class ShellCommand(msgspec.Struct, frozen=True):
@@ -240,6 +242,8 @@ class ReadinessCheck(msgspec.Struct, frozen=True):
     timeoutSeconds: int = 10
     httpStatusCodesForReady: tuple[int, ...] = (200,)
     preserveLastResponse: bool = False
+    host: str | None = None
+    """The host name that an HTTP check sends, instead of the task's address."""
 
 
 class UpgradeStrategy(msgspec.Struct, frozen=True):

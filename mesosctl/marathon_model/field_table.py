@@ -94,6 +94,7 @@ APP: Table = {
     **_implemented("shell argv", "check.exec.command"),
     **_implemented("name protocol path portName intervalSeconds timeoutSeconds", "readinessChecks"),
     **_implemented("httpStatusCodesForReady preserveLastResponse", "readinessChecks"),
+    **dict.fromkeys(("healthChecks.host", "readinessChecks.host"), Implemented("The `Host` header of an HTTP check.")),
     "check.http.scheme": Implemented("Only `HTTP`."),
     "container.type": Implemented("`MESOS` with a Docker image runs in the Docker engine."),
     "gpus": _GPUS,
@@ -152,7 +153,7 @@ POD: Table = {
     **_implemented("command.shell command.argv overrideEntrypoint", "containers.exec"),
     **_implemented("cpus mem disk", "containers.resources"),
     **_implemented("name containerPort hostPort protocol labels.* networkNames", "containers.endpoints"),
-    **_implemented(f"http.endpoint http.path http.scheme tcp.endpoint {_HEALTH}", "containers.healthCheck"),
+    **_implemented(f"http.endpoint http.host http.path http.scheme tcp.endpoint {_HEALTH}", "containers.healthCheck"),
     **_implemented("shell argv", "containers.healthCheck.exec.command"),
     **_implemented("name mountPath readOnly", "containers.volumeMounts"),
     **_implemented(_FETCH, "containers.artifacts"),
@@ -164,7 +165,7 @@ POD: Table = {
         "Containers share their pod's resources, as this field asks, unless one has `resourceLimits`."
     ),
     **dict.fromkeys(
-        ("containers.healthCheck.tcp.path", "containers.healthCheck.tcp.scheme"),
+        ("containers.healthCheck.tcp.host", "containers.healthCheck.tcp.path", "containers.healthCheck.tcp.scheme"),
         Ignored("A TCP check sends no request."),
     ),
     "scaling.maxInstances": Ignored("Marathon never scaled a pod by itself, and later releases removed it."),
@@ -280,6 +281,7 @@ _APP_LIMITS: LimitTable = {
     + _below("container", "appc.labels docker.parameters portMappings.labels portMappings.networkNames")
     + " container.volumes.external.options",
     NAME_LENGTH: "id user acceptedResourceRoles constraints.fieldName dependencies env.*.secret networks.name "
+    "healthChecks.host readinessChecks.host "
     "portDefinitions.name readinessChecks.name readinessChecks.portName secrets.*.source "
     + _below(
         "container",
@@ -315,6 +317,7 @@ _POD_LIMITS: LimitTable = {
     + _below(
         "containers",
         "name user environment.*.secret endpoints.name endpoints.networkNames endpoints.protocol image.id "
+        "healthCheck.http.host healthCheck.tcp.host "
         "image.pullConfig.secret healthCheck.http.endpoint healthCheck.tcp.endpoint volumeMounts.name",
     ),
     PATH_LENGTH: "volumes.host "

@@ -95,6 +95,8 @@ class EndpointCheck(msgspec.Struct, frozen=True):
     endpoint: str
     path: str | None = None
     scheme: Literal["HTTP", "HTTPS"] | None = None
+    host: str | None = None
+    """The host name that an HTTP check sends, instead of the task's address."""
 
 
 class PodExecCheck(msgspec.Struct, frozen=True):

@@ -251,6 +251,9 @@ def _health_checks(app: App) -> Iterator[Violation]:
 
 def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violation]:
     yield from numbers(check, CHECK_MINIMA, path)
+    yield from check_host_violations(check.host, path)
+    if check.host is not None and "HTTP" not in check.protocol:
+        yield Violation(f"{path}/host", f"is only for HTTP and HTTPS checks, not for {check.protocol}")
     if check.protocol == "COMMAND":
         if check.command is None or not check.command.value:
             yield Violation(f"{path}/command", "must not be empty")
@@ -266,6 +269,12 @@ def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violat
         )
 
 
+def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
+    """Violations of the host name that the check at `path` sends."""
+    if host is not None and not re.fullmatch(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*", host):
+        yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
+
+
 def _readiness_checks(app: App) -> Iterator[Violation]:
     if len(app.readinessChecks) > 1:
         yield Violation("/readinessChecks", "there may be at most one")
@@ -275,6 +284,7 @@ def _readiness_checks(app: App) -> Iterator[Violation]:
 
 def _readiness_check(app: App, check: ReadinessCheck, path: str) -> Iterator[Violation]:
     yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0}, path)
+    yield from check_host_violations(check.host, path)
     if check.timeoutSeconds >= check.intervalSeconds:
         yield Violation(f"{path}/timeoutSeconds", "must be less than intervalSeconds")
     if check.portName not in {port.name for port in app.ports}:

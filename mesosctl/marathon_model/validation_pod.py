@@ -14,6 +14,7 @@ from mesosctl.marathon_model.pod import Pod, PodContainer, PodEndpoint, PodHealt
 from mesosctl.marathon_model.validation import (
     CHECK_MINIMA,
     NAME,
+    check_host_violations,
     command_violations,
     constraint_violations,
     fetch_violations,
@@ -180,5 +181,7 @@ def _health_check(container: PodContainer, check: PodHealthCheck, path: str) -> 
         kind = getattr(check, name)
         if kind is not None and kind.endpoint not in endpoints:
             yield Violation(f"{path}/{name}/endpoint", f"there is no endpoint {kind.endpoint} in the container")
+    if check.http is not None:
+        yield from check_host_violations(check.http.host, f"{path}/http")
     if check.exec is not None:
         yield from command_violations(check.exec.command, f"{path}/exec/command")

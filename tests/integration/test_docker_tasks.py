@@ -233,7 +233,8 @@ def test_the_program_of_a_shell_gets_the_signal_and_stops_its_own_workers(
         "plain": ("sh server TERM", ()),
         "script": ("sh -c 'sh server TERM; echo next'", ()),
         "background": ("sh server TERM & sleep 1000", ()),
-        "own-signal": ("sh server INT", (Parameter("stop-signal", "SIGINT"),)),
+        "own-signal": ("sh server QUIT", (Parameter("stop-signal", "SIGQUIT"),)),
+        "interrupt": ("sh server 'INT TERM'", (Parameter("stop-signal", "SIGINT"),)),
         "init": ("sh server TERM", (Parameter("init", "true"),)),
     }
     for name, (line, parameters) in cases.items():

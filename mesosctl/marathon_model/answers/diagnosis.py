@@ -185,14 +185,16 @@ class Diagnosis(msgspec.Struct, frozen=True, omit_defaults=True):
     """None from releases before 0.4, whose clients must observe them."""
     urls: tuple[AppUrl, ...] = ()
     """Without an ingress, only those that labels ask for. Empty from releases before 0.4."""
+    absent_hosts: tuple[str, ...] = msgspec.field(name="absentHosts", default=())
+    """Agents that have not come back since the masters' failover. The state of their tasks is only the last known."""
 
     @property
     def hosts(self) -> tuple[str, ...]:
         """The hosts that the cause concerns."""
         if self.status == AppStatus.FAILING and self.failing:
             return (self.failing.host,)
-        if self.status == AppStatus.WAITING and self.waiting:
-            return self.waiting.hosts
+        if self.status == AppStatus.WAITING:
+            return self.waiting.hosts if self.waiting else self.absent_hosts
         if self.status == AppStatus.UNHEALTHY and self.unhealthy:
             return self.unhealthy.hosts
         if self.status == AppStatus.UNSERVED:

@@ -59,6 +59,8 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     move: MoveStage | None = None
     spare: VolumeSite | None = None
     """The other end of its move."""
+    keeps_hostname: bool = False
+    """Whether its tasks have the same host name on every agent."""
 
 
 class ResidentList(msgspec.Struct, frozen=True):

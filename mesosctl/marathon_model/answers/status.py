@@ -141,6 +141,10 @@ class WarningCode(StrEnum):
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"
+    GRACE_EXCEEDED = "grace-exceeded"
+    """Since the last change, a task had to be killed because it did not stop in time."""
+    UNCOVERED_VOLUME = "uncovered-volume"
+    """An app with persistent volumes mounts nothing at a `VOLUME` of its image."""
 
 
 class AppWarning(_Answer, frozen=True, kw_only=True):

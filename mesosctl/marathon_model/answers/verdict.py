@@ -78,6 +78,8 @@ class Code(StrEnum):
     # Warnings.
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
+    UNCOVERED_VOLUME = "uncovered-volume"
+    """Nothing is mounted at a `VOLUME` of a resident app's image. Known only while the app runs that image."""
     AMBIGUOUS_SCHEDULE = "ambiguous-schedule"
 
 

@@ -6,7 +6,7 @@ import logging
 from base64 import b64encode
 from contextlib import suppress
 
-from mesosctl.runtime import needed_images
+from mesosctl.runtime import agent_news, needed_images
 from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.clock import Turns
 from mesosctl.runtime.framework.errors import RefusedError
@@ -42,6 +42,9 @@ async def pass_on(scheduler: Scheduler, marathon: Marathon, context: Context) ->
                 if answer := await images.answer(data):
                     with suppress(RefusedError):  # without an answer the agent keeps its images
                         await scheduler.message(agent_id, needed_images.EXECUTOR_ID, answer)
+            case Event.Message(agent_id=agent_id, executor_id=agent_news.EXECUTOR_ID, data=data):
+                if info := agent_news.read(data):
+                    marathon.agents.described(agent_id.value, info)
             case Event.Message(agent_id=agent_id, executor_id=executor_id, data=data):
                 context.bus.say(
                     "framework_message_event",

@@ -10,7 +10,7 @@ import msgspec
 
 from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import Setup
-from mesosctl.runtime import needed_images
+from mesosctl.runtime import agent_news, needed_images
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.runtime.protocol.basics import Credential, FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -138,7 +138,7 @@ def framework_info(flags: MarathonFlags, own: str, framework_id: str | None) -> 
         principal=flags.mesos_authentication_principal,
         webui_url=flags.webui_url or f"{scheme}://{own}",
         capabilities=tuple(FrameworkInfo.Capability(type=kind) for kind in kinds),
-        labels=Labels((needed_images.LABEL,)),
+        labels=Labels((needed_images.LABEL, agent_news.LABEL)),
     )
 
 

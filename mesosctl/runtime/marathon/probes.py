@@ -71,7 +71,9 @@ class Prober:
     async def _request(self, probe: Probe) -> ProbeResult:
         path = probe.path if probe.path.startswith("/") else f"/{probe.path}"
         url = URL(f"{probe.protocol.lower()}://{HostPort(probe.host, probe.port)}{path}", encoded=True)
-        async with self._session.get(url, allow_redirects=False) as answer:
+        headers = {hdrs.HOST: probe.host_name} if probe.host_name else None
+        tls_name = probe.host_name if url.scheme == "https" else None
+        async with self._session.get(url, allow_redirects=False, headers=headers, server_hostname=tls_name) as answer:
             body = b""
             if probe.purpose is Purpose.READINESS:
                 body = await answer.content.read(MAX_BODY_BYTES)

@@ -153,7 +153,7 @@ def test_pause_gives_up_and_resume_tries_at_once() -> None:
 
 def test_a_check_that_stops_itself_while_it_reports() -> None:
     bench = Bench(task(health(failures=1)), [1])
-    bench.health_changed = lambda healthy, *, must_kill: bench.checks.pause()  # type: ignore[method-assign]
+    bench.health_changed = lambda healthy, cause, *, must_kill: bench.checks.pause()  # type: ignore[method-assign]
     bench.clock.advance(100)
     assert bench.times() == [1]
 

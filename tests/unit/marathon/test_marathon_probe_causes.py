@@ -2,18 +2,20 @@
 
 import asyncio
 import socket
-from types import SimpleNamespace
 
 import pytest
 
 from mesosctl.runtime.marathon import probes
+from mesosctl.runtime.marathon.core.effects import Probe, Purpose
 
 
 @pytest.mark.parametrize("protocol", ["HTTP", "TCP"])
 def test_a_refused_connection_is_reported_in_plain_words(protocol):
     async def cause(port):
         result = asyncio.get_running_loop().create_future()
-        probe = SimpleNamespace(protocol=protocol, host="127.0.0.1", port=port, path="/", timeout=120, app_id="/a")
+        probe = Probe(
+            Purpose.HEALTH, "a.1", 0, protocol=protocol, host="127.0.0.1", port=port, path="/", timeout=120, app_id="/a"
+        )
         async with probes.Prober(1) as prober:
             prober.start(probe, lambda _, outcome: result.set_result(outcome))
             return (await result).cause

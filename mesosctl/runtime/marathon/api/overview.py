@@ -18,6 +18,7 @@ from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.names import NameRoutes
 from mesosctl.runtime.marathon.api.real_use import measure
+from mesosctl.runtime.marathon.api.task_warnings import task_warnings
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
@@ -39,6 +40,7 @@ class OverviewRoutes:
             *marathon.serving.warnings(spec),
             *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named.problems),
             *_old_secrets(marathon, spec),
+            *task_warnings(marathon, spec),
         )
         overview = AppOverview(
             diagnosis=marathon.diagnosis(spec),

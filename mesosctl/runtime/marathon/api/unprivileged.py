@@ -36,7 +36,7 @@ _OPEN: dict[type, str] = {
     "portDefinitions readinessChecks requirePorts residency taskKillGracePeriodSeconds tty unreachableStrategy "
     "resourceLimits secrets upgradeStrategy user version versionInfo",
     app.AppCheck: f"http tcp exec {_CHECK_TIMES}",
-    app.AppHealthCheck: f"protocol path portIndex port command ignoreHttp1xx ipProtocol {_HEALTH_TIMES}",
+    app.AppHealthCheck: f"protocol host path portIndex port command ignoreHttp1xx ipProtocol {_HEALTH_TIMES}",
     app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName neverRoot",
     app.AppVolume: "containerPath hostPath mode persistent secret",
     app.Constraint: "fieldName operator value",
@@ -53,7 +53,7 @@ _OPEN: dict[type, str] = {
     app.PortDefinition: "port labels name protocol",
     app.PortMapping: "containerPort hostPort labels name protocol servicePort networkNames",
     app.ReadinessCheck: "name protocol path portName intervalSeconds timeoutSeconds httpStatusCodesForReady "
-    "preserveLastResponse",
+    "preserveLastResponse host",
     app.Residency: "relaunchEscalationTimeoutSeconds taskLostBehavior",
     app.ResourceLimits: "cpus mem",
     app.SecretSource: "source",
@@ -62,7 +62,7 @@ _OPEN: dict[type, str] = {
     app.UnreachableStrategy: "inactiveAfterSeconds expungeAfterSeconds",
     app.UpgradeStrategy: "maximumOverCapacity minimumHealthCapacity",
     pod.ContainerResources: "cpus mem disk gpus",
-    pod.EndpointCheck: "endpoint path scheme",
+    pod.EndpointCheck: "endpoint host path scheme",
     pod.Exec: "command overrideEntrypoint",
     pod.ExecutorResources: "cpus mem disk",
     pod.Lifecycle: "killGracePeriodSeconds",

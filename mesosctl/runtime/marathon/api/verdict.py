@@ -11,6 +11,7 @@ from mesosctl.marathon_model import ValidationError, Violation
 from mesosctl.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.marathon_model.consequences import ClusterServices
 from mesosctl.marathon_model.edits import Presence, requests_of
+from mesosctl.marathon_model.group import find_spec, touched
 from mesosctl.marathon_model.ingress import IngressFacts
 from mesosctl.marathon_model.review import ChangeReview
 from mesosctl.runtime.http.audit import describe
@@ -18,6 +19,7 @@ from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
+from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings
 
 MOST_REQUESTS = 5000
 """Groups, pods and jobs in one dry run. Each is as much work as a real request."""
@@ -57,6 +59,9 @@ class VerdictRoutes:
             restarted.update(rehearsed.restarted)
             await _pause(request)
         await asyncio.to_thread(review.compare, old, new, restarted)
+        for id in sorted({*touched(old, new), *restarted}):
+            if spec := find_spec(new, id):
+                review.warnings += foreseen_warnings(self._context.marathon, spec)
 
     def _services(self) -> ClusterServices:
         marathon = self._context.marathon

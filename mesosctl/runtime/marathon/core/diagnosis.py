@@ -21,9 +21,10 @@ from mesosctl.marathon_model.answers.diagnosis import (
 from mesosctl.marathon_model.answers.release import release_failure
 from mesosctl.marathon_model.answers.serving import AppUrl
 from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes, ending, verb
 from mesosctl.runtime.marathon.core.deployments import AppTurn
-from mesosctl.runtime.marathon.core.health_checks import HealthChecks
+from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, obstacle
@@ -66,7 +67,9 @@ class Diagnoser:
         instances: Instances,
         launcher: Launcher,
         health: HealthChecks,
+        readiness: ReadinessChecks,
         crashes: Crashes,
+        agents: AgentWatch,
         definition: Callable[[Instance], RunSpec],
         ready: Callable[[Instance], bool],
     ) -> None:
@@ -74,7 +77,9 @@ class Diagnoser:
         self._instances = instances
         self._launcher = launcher
         self._health = health
+        self._readiness = readiness
         self._crashes = crashes
+        self._agents = agents
         self._definition = definition
         self._ready = ready
         self._symptoms = Symptoms(clock, instances, health, definition, ready)
@@ -85,12 +90,16 @@ class Diagnoser:
         failing = self._failing(app, active)
         waiting = self._waiting(app, active, counts, connected)
         unhealthy = self._unhealthy(active)
+        absent = list(filter(self._agents.is_absent, active))
 
         # Once the backoff is over and nothing runs that could crash, earlier crashes are not what holds the app up.
         if failing and not (waiting and all(instance.task is None for instance in active)):
             cause = failing.cause
         elif waiting:
             cause = _Cause(AppStatus.WAITING, waiting.obstacle.cause, waiting.obstacle.message)
+        elif absent:
+            message = f"it ran on {_names(_hosts(absent))}, from which the new leading master has not heard"
+            cause = _Cause(AppStatus.WAITING, "unreachable", message)
         elif unhealthy:
             message = _with_error(f"the health check fails on {_names(unhealthy.hosts)}", unhealthy.error)
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
@@ -108,6 +117,7 @@ class Diagnoser:
             waiting=waiting.details if waiting else None,
             unhealthy=unhealthy,
             urls=urls,
+            absent_hosts=tuple(sorted({instance.agent.host for instance in absent if instance.agent})),
         )
         symptoms = self._symptoms.of(app, diagnosis, waiting.obstacle if waiting else None, turn, connected=connected)
         if turn is None:
@@ -158,7 +168,10 @@ class Diagnoser:
         )
 
     def _is_serving(self, instance: Instance) -> bool:
-        return instance.condition is Condition.RUNNING and self._health.healthy(instance) is not False
+        return self._is_running(instance) and self._health.healthy(instance) is not False
+
+    def _is_running(self, instance: Instance) -> bool:
+        return instance.condition is Condition.RUNNING and not self._agents.is_absent(instance)
 
     def _next_step(self, app: RunSpec, pending: Sequence[Instance]) -> _NextStep:
         """What a deployment without trouble waits for. `pending`: new instances that are not ready."""
@@ -167,7 +180,8 @@ class Diagnoser:
             error = next(filter(None, map(self._health.last_error, unproven)), "")
             return _NextStep(WaitsFor.HEALTH_CHECK, _with_error("waiting for the health check", error), error)
         if running:
-            return _NextStep(WaitsFor.READINESS_CHECK, "waiting for the readiness check")
+            error = next(filter(None, map(self._readiness.last_error, running)), "")
+            return _NextStep(WaitsFor.READINESS_CHECK, _with_error("waiting for the readiness check", error))
         instances = self._instances.of_app(app.id)
         leaving = sum(instance.goal is not Goal.RUNNING for instance in instances if instance.task)
         if leaving and not pending:
@@ -178,7 +192,7 @@ class Diagnoser:
     def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
         launched = [instance for instance in active if instance.task]
         present = [instance for instance in launched if config_version(instance.app) == config_version(app)]
-        running = [instance for instance in present if instance.condition is Condition.RUNNING]
+        running = [instance for instance in present if self._is_running(instance)]
         healthy = sum(self._health.healthy(instance) is True for instance in running) if app.checked else None
         return InstanceCounts(app.instances, len(running), healthy, len(launched) - len(present))
 

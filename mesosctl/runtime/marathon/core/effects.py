@@ -107,6 +107,8 @@ class Probe(msgspec.Struct, frozen=True):
     timeout: float = 20.0
     app_id: str = ""
     """Each app gets a fair share of the probes that run at once."""
+    host_name: str | None = None
+    """Sent instead of `host`."""
 
 
 class ProbeResult(msgspec.Struct, frozen=True):

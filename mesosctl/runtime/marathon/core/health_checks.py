@@ -87,7 +87,7 @@ class HealthChecks:
     def last_error(self, instance: Instance) -> str:
         """Why an instance that is not healthy has failed its check; "" if its agent does not say."""
         causes = [result.last_failure_cause for result in self.results(instance) if result and not result.alive]
-        causes += [task.status.message for task in instance.tasks if task.status and task.status.healthy is False]
+        causes += [task.status.message for task in instance.tasks if task.status and _is_failed_check(task.status)]
         if watch := self._watched.get(instance.task_id):
             causes += [result.last_failure_cause for result in watch.excused.values()]
         return " ".join(next(filter(None, causes), "")[:_MOST_CHARACTERS].split())
@@ -137,7 +137,7 @@ class HealthChecks:
         alive = _alive(check, result)
         if alive is None:
             return
-        cause = result.cause or (f"HTTP status {result.status}" if result.status is not None else "no answer")
+        cause = _cause(result)
         if not alive and self._in_grace(watch, check, watch.results[probe.number]):
             now = self._clock.now()
             watch.excused[probe.number] = HealthResult(alive=False, last_failure=now, last_failure_cause=cause)
@@ -178,6 +178,7 @@ class HealthChecks:
             port=target[1],
             path=check.path or "/",
             timeout=float(check.timeoutSeconds),
+            host_name=check.host,
             app_id=instance.app_id,
         )
         self._effects.probe(probe)
@@ -219,6 +220,16 @@ class HealthChecks:
 
     def _publish(self, event: events.Event) -> None:
         self._effects.publish(events.stamped(event, self._clock.now()))
+
+
+def _is_failed_check(status: TaskStatus) -> bool:
+    """Whether a status reports a failure of the agent's check. In the grace period it has no `healthy`."""
+    is_about_health = status.reason is TaskStatus.Reason.REASON_TASK_HEALTH_CHECK_STATUS_UPDATED
+    return status.healthy is False or (status.healthy is None and is_about_health)
+
+
+def _cause(result: ProbeResult) -> str:
+    return result.cause or (f"HTTP status {result.status}" if result.status is not None else "no answer")
 
 
 def _pod_healthy(instance: Instance) -> bool | None:
@@ -282,6 +293,11 @@ class ReadinessChecks:
         keys = ((instance.task_id, number) for number in range(len(instance.app.readinessChecks)))
         return all(key in self._results and self._results[key].ready for key in keys)
 
+    def last_error(self, instance: Instance) -> str:
+        """Why the instance has failed its check; "" before the first result."""
+        results = (self._results.get((instance.task_id, number)) for number in range(len(instance.app.readinessChecks)))
+        return next((result.cause for result in results if result and result.cause), "")
+
     def results(self, app_id: str) -> tuple[ReadinessResult, ...]:
         return tuple(self._results[key] for key in self._of_app.get(app_id, ()))
 
@@ -313,6 +329,7 @@ class ReadinessChecks:
             status=kept.status,
             content_type=kept.content_type,
             body=kept.body,
+            cause="" if ready else " ".join(_cause(result)[:_MOST_CHARACTERS].split()),
         )
         if ready:
             self._changed(instance.app_id)
@@ -338,6 +355,7 @@ class ReadinessChecks:
             port=target[1],
             path=check.path,
             timeout=float(check.timeoutSeconds),
+            host_name=check.host,
             app_id=instance.app_id,
         )
         self._effects.probe(probe)

@@ -43,6 +43,7 @@ class EventKind(StrEnum):
     UNHEALTHY = "unhealthy"
     LOST = "lost"
     KILLED = "killed"
+    GRACE_EXCEEDED = "grace-exceeded"
 
 
 class Histories:

@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.core.health_checks import HealthChecks, Readiness
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.resident_containers import with_running_hostname
 from mesosctl.runtime.marathon.core.structs import (
     MAX_MESSAGE_CHARACTERS,
     Condition,
@@ -33,6 +34,7 @@ from mesosctl.runtime.marathon.core.task_info import kill_policy
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
 
 _replace = msgspec.structs.replace
 
@@ -110,6 +112,9 @@ class InstanceLifecycle:
     def resume(self, instance: Instance) -> None:
         """Continue with an instance from the store, under a new leader."""
         self._crashes.resume(instance)
+        if (adopted := with_running_hostname(instance)) is not instance:
+            instance = adopted
+            self._instances.put(instance, quiet=True)
         if instance.goal is Goal.DECOMMISSIONED:
             self.stop(instance)
         elif instance.goal is Goal.STOPPED:
@@ -143,7 +148,8 @@ class InstanceLifecycle:
             return  # the answer to a reconciliation, and already stored
         if last is None or last.state is not status.state:
             self._announce_state(instance, status)
-        instance = _with_status(instance, task_id, condition, status, self._clock.now())
+            self._note_forced_end(instance, task, status)
+        instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             self._remove(_replace(instance, reservation=None), condition, acknowledge)  # gone with its agent
@@ -161,6 +167,11 @@ class InstanceLifecycle:
             self._store_failure(event, status.state, status.message or "")
         elif status.state is TaskState.TASK_KILLED and status.healthy is False:  # by its agent
             self._store_failure(event, status.state, _KILLED_AS_UNHEALTHY + (status.message or "unknown"))
+
+    def _note_forced_end(self, instance: Instance, task: InstanceTask, status: TaskStatus) -> None:
+        if instance.agent and (seconds := label_value(status.labels, KILLED_AFTER)):
+            message = f"instance on {instance.agent.host} did not stop within its grace period of {seconds} s"
+            self._history.incident(instance, EventKind.GRACE_EXCEEDED, f"{message}, and was killed", task)
 
     def kill(self, instance: Instance) -> None:
         """Kill the instance's task; another one follows if its goal is to run. An unreachable instance is given up."""
@@ -541,6 +552,8 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
     tasks = []
     for task in instance.tasks:
         if task.id == task_id:
+            if instance.reservation and status.data is None and task.status:
+                status = _replace(status, data=task.status.data)  # the master's own updates lack it
             since = task.since if condition is task.condition else now
             task = _replace(task, status=status, condition=condition, since=since)
             if condition is Condition.RUNNING and task.started_at is None:

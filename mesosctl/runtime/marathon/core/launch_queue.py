@@ -32,6 +32,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
     volume_on,
 )
 from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
+from mesosctl.runtime.marathon.core.resident_containers import has_lasting_hostname, hostname_at_launch, named
 from mesosctl.runtime.marathon.core.revives import Revives
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
 from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, checked_launch_size
@@ -436,6 +437,8 @@ class Launcher:
         if app.resident and not instance.reservation:
             reservation, match, reserving = self._reserve(instance.task_id, app, match)
             instance = _replace(instance, reservation=reservation)
+        if instance.hostname is None and has_lasting_hostname(app):
+            instance = named(instance, app, self._instances.of_app(app.id))
         launch = self._operation(app, instance, match, secrets)
         use.launched.append(self._provision(instance, app, match))
         attempt.used(remaining.agent.id, now)
@@ -518,7 +521,7 @@ class Launcher:
                 ),
             )
             return _Operation(type=_Operation.Type.LAUNCH_GROUP, launch_group=group)
-        task = task_info(spec, instance.task_id, match, self._options, secrets)
+        task = task_info(spec, instance.task_id, match, self._options, secrets, hostname_at_launch(instance, spec))
         return _Operation(type=_Operation.Type.LAUNCH, launch=_Operation.Launch((task,)))
 
     def _provision(self, instance: Instance, app: RunSpec, match: Match) -> Instance:

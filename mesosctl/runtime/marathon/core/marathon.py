@@ -36,6 +36,7 @@ from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
+from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes
 from mesosctl.runtime.marathon.core.deployments import (
     Deployments,
@@ -139,8 +140,17 @@ class Marathon:
         self.crashes = Crashes(clock, self._instances, self.history)
         self.routes = RouteTable(self)
         self.serving = Serving(clock, self, self.routes)
+        self.agents = AgentWatch(clock, effects, self._instances)
         self._diagnoser = Diagnoser(
-            clock, self._instances, self._launcher, self._health, self.crashes, self._definition, self._ready
+            clock,
+            self._instances,
+            self._launcher,
+            self._health,
+            self._readiness,
+            self.crashes,
+            self.agents,
+            self._definition,
+            self._ready,
         )
         self._lifecycle = InstanceLifecycle(
             options,
@@ -368,12 +378,14 @@ class Marathon:
         """
         self._connected = True
         self._lifecycle.resend_kills()
+        self.agents.connected()
         self._reconcile_tasks()
         self._launcher.connected(framework_id, region)
 
     def disconnected(self) -> None:
         self._connected = False
         self._launcher.disconnected()
+        self.agents.disconnected()
 
     def offers(self, offers: Sequence[Offer]) -> None:
         """Accept or decline each of these offers, at once unless there is much to launch."""
@@ -384,6 +396,7 @@ class Marathon:
 
     def status(self, status: TaskStatus) -> None:
         """Apply a status update. It is acknowledged once its consequences are stored."""
+        self.agents.heard_of(status.task_id.value)
         if not self.jobs.status(status):
             self._lifecycle.status(status)
         self._queue.run_soon()

@@ -17,6 +17,7 @@ from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
 from mesosctl.runtime.marathon.core.task_info import (
     DEFAULT_BRIDGE,
+    check_labels,
     command_info,
     environment_of,
     hostname,
@@ -91,7 +92,7 @@ def task_group(
             container=_container(pod, container, secrets),
             health_check=_health_check(container.healthCheck, own) if container.healthCheck else None,
             kill_policy=_kill_policy(container),
-            labels=labels_of({**pod.labels, **container.labels}),
+            labels=labels_of({**pod.labels, **container.labels, **_check_labels(container.healthCheck)}),
             discovery=_discovery(pod, own),
             limits=limits_of(container.resourceLimits),
         )
@@ -177,6 +178,12 @@ def _container(pod: Pod, container: PodContainer, secrets: SecretValues) -> Cont
         # Mesos takes limits only from tasks with cgroups of their own, and all tasks of a group must agree.
         linux_info=LinuxInfo(share_cgroups=False) if any(member.resourceLimits for member in pod.containers) else None,
     )
+
+
+def _check_labels(check: PodHealthCheck | None) -> dict[str, str]:
+    if check is None:
+        return {}
+    return check_labels(check.http.host if check.http else None)
 
 
 def _health_check(check: PodHealthCheck, own: _HostPorts) -> tasks.HealthCheck:

@@ -25,6 +25,7 @@ from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.resident_containers import has_lasting_hostname
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Hold, Instance, Relocation, ReservationSite
 from mesosctl.runtime.protocol.errors import Refusal
 
@@ -88,6 +89,7 @@ class ResidentInstances:
             site=_site_view(instance.site),
             move=_stage(instance),
             spare=_site_view(instance.spare),
+            keeps_hostname=has_lasting_hostname(instance.app) and instance.hostname is not None,
         )
 
     # Holds.

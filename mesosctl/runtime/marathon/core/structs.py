@@ -222,6 +222,8 @@ class Instance(msgspec.Struct, frozen=True, gc=False):
     move: Relocation | None = None
     spare: ReservationSite | None = None
     """A reservation that no task may use: the destination of a move, and after the switch its origin."""
+    hostname: str | None = None
+    """The lasting host name of its container; see `resident_containers`."""
 
     @property
     def app_id(self) -> str:
@@ -330,6 +332,8 @@ class ReadinessResult(msgspec.Struct, frozen=True):
     status: int | None = None
     content_type: str | None = None
     body: str | None = None
+    cause: str = ""
+    """Why the last attempt failed."""
 
 
 class Progress(msgspec.Struct, frozen=True):

@@ -9,6 +9,8 @@ import math
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
+from msgspec.structs import replace
+
 from mesosctl.marathon_model import App, AppHealthCheck, EnvSecret, Fetch, PortDefinition, PortMapping, ResourceLimits
 from mesosctl.marathon_model import AppVolume as AppVolume
 from mesosctl.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
@@ -38,6 +40,7 @@ from mesosctl.runtime.protocol.containers import (
 )
 from mesosctl.runtime.protocol.resources import Image, Value, Volume
 from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, Ports, TaskInfo
+from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY
 
 _COMMAND_EXECUTORS = ("", "//cmd")
 DEFAULT_BRIDGE = "mesos-bridge"
@@ -63,13 +66,23 @@ _BY_AGENT = {
 }
 
 
-def task_info(app: App, task_id: str, match: Match, options: Options, secrets: SecretValues = NO_SECRETS) -> TaskInfo:
+def task_info(
+    app: App,
+    task_id: str,
+    match: Match,
+    options: Options,
+    secrets: SecretValues = NO_SECRETS,
+    container_hostname: str | None = None,
+) -> TaskInfo:
     """`secrets` comes from `SecretStore.resolve`."""
     plain = environment(app, task_id, match.agent.host, match.ports, options.env_vars_prefix)
     variables = environment_of({**plain, **app.env}, secrets)
     account = options.task_users.default(app.id)
     command = _command(app, variables, _user(app, account))
     container = _container(app, match.ports, secrets, _confinement(app, account))
+    if container and container_hostname:
+        container = replace(container, hostname=container_hostname)
+    health_check = next(filter(run_by_agent, app.healthChecks), None)  # a task can have only one
     executor = app.executor or options.executor
     own_executor = executor not in _COMMAND_EXECUTORS
     return TaskInfo(
@@ -80,11 +93,11 @@ def task_info(app: App, task_id: str, match: Match, options: Options, secrets: S
         executor=_executor(executor, app, task_id, command, container) if own_executor else None,
         command=None if own_executor else command,
         container=None if own_executor else container,
-        health_check=_agent_health_check(app, match.ports),
+        health_check=_agent_health_check(app, health_check, match.ports) if health_check else None,
         check=_agent_check(app, match.ports),
         kill_policy=kill_policy(app),
         data=app.cmd.encode() if own_executor and app.cmd else None,
-        labels=labels_of(app.labels),
+        labels=labels_of(app.labels | (check_labels(health_check.host) if health_check else {})),
         discovery=_discovery(app, match.ports),
         limits=limits_of(app.resourceLimits),
     )
@@ -372,11 +385,12 @@ def run_by_agent(check: AppHealthCheck) -> bool:
     return check.protocol in _BY_AGENT
 
 
-def _agent_health_check(app: App, ports: Sequence[int | None]) -> _Mesos | None:
-    """The first health check that is run by the agent: a task can have only one."""
-    check = next((check for check in app.healthChecks if run_by_agent(check)), None)
-    if check is None:
-        return None
+def check_labels(host: str | None) -> dict[str, str]:
+    """The labels of a task whose agent runs a health check, which sends this host name."""
+    return {CHECK_REPORTS_EARLY: "true"} | ({CHECK_HOST: host} if host else {})
+
+
+def _agent_health_check(app: App, check: AppHealthCheck, ports: Sequence[int | None]) -> _Mesos:
     kind = _BY_AGENT[check.protocol]
     port = _check_port(app, check, ports)
     protocol = NetworkInfo.Protocol[check.ipProtocol]

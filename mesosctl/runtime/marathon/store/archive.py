@@ -187,6 +187,7 @@ class Archive:
                 hold=stored.hold,
                 move=stored.move,
                 spare=stored.spare,
+                hostname=stored.hostname,
             )
             for id, stored in self._instances.items()
         ]
@@ -327,6 +328,7 @@ class Archive:
             hold=instance.hold,
             move=instance.move,
             spare=instance.spare,
+            hostname=instance.hostname,
         )
         before = self._instances.get(instance.id)
         key = _instance_key(stored)

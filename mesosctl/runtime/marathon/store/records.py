@@ -106,6 +106,7 @@ class StoredInstance(msgspec.Struct, frozen=True, gc=False, omit_defaults=True):
     hold: Hold | None = field(name="hold", default=None)
     move: Relocation | None = field(name="move", default=None)
     spare: ReservationSite | None = field(name="spare", default=None)
+    hostname: str | None = field(name="hostname", default=None)
 
 
 class StoredDeployment(msgspec.Struct, frozen=True, omit_defaults=True):

@@ -123,11 +123,11 @@ export class Form {
     const web = /HTTPS?$/.test(check.protocol ?? "HTTP");
     const protocol = choice("Protocol", `${path}/protocol`, CHECKS, check.protocol ?? "HTTP", (value) => {
       check.protocol = value;
-      if (value === "COMMAND") for (const name of ["path", "portIndex", "port"]) delete check[name];
+      if (value === "COMMAND") for (const name of ["host", "path", "portIndex", "port"]) delete check[name];
       else {
         delete check.command;
         if (check.port === undefined) check.portIndex ??= 0;
-        if (!/HTTPS?$/.test(value)) delete check.path;
+        if (!/HTTPS?$/.test(value)) for (const name of ["host", "path"]) delete check[name];
       }
       this.changed();
       this.draw();
@@ -137,6 +137,7 @@ export class Form {
       protocol,
       command ? field(this, "Command", `${path}/command/value`) : null,
       web ? field(this, "Path", `${path}/path`, { ...short, placeholder: "/" }) : null,
+      web ? field(this, "Host header", `${path}/host`, short) : null,
       command ? null : check.port === undefined ? field(this, "Port index", `${path}/portIndex`, number) : field(this, "Port", `${path}/port`, number),
       field(this, "Grace (s)", `${path}/gracePeriodSeconds`, { ...number, placeholder: "300" }),
       field(this, "Every (s)", `${path}/intervalSeconds`, { ...number, placeholder: "60" }),

@@ -11,8 +11,12 @@ export async function loadSubject(kind, id) {
   return { id, kind, ...own, info: { frameworkId, marathon_config } };
 }
 
+/** Marathon has only the last known state of tasks whose agent has not come back after a failover. */
+const isAbsent = (diagnosis, host) => diagnosis.absentHosts?.includes(host);
+
 async function loadApp(id) {
   const { app: { diagnosis, ...spec } } = await read(appPath(id), [["embed", "app.tasks"], ["embed", "app.diagnosis"]]);
+  for (const task of spec.tasks.filter((each) => isAbsent(diagnosis, each.host))) Object.assign(task, { state: "TASK_UNREACHABLE", healthCheckResults: [] });
   return { spec, diagnosis };
 }
 
@@ -20,6 +24,10 @@ async function loadPod(id) {
   const { spec, diagnosis, instances } = await read(`${podPath(id)}::status`);
   // This time changes with every answer, and would cause a redraw.
   for (const each of [...instances, ...instances.flatMap((instance) => instance.containers)]) delete each.lastUpdated;
+  for (const instance of instances.filter((each) => isAbsent(diagnosis, each.agentHostname))) {
+    instance.status = "DEGRADED";
+    for (const container of instance.containers) container.status = "TASK_UNREACHABLE";
+  }
   return { spec, diagnosis, instances };
 }
 

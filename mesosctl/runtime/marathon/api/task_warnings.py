@@ -1,0 +1,41 @@
+"""Warnings about lost work and data that only an app's tasks reveal, not its definition."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.marathon_model import Pod, RunSpec
+from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.marathon_model.answers.verdict import Code, Finding
+from mesosctl.runtime.marathon.core.history import EventKind
+from mesosctl.runtime.marathon.core.marathon import Marathon
+from mesosctl.runtime.marathon.core.resident_containers import uncovered_volumes
+
+_LOST = "what is written there will be lost at the next restart"
+_COVER = "if that is data, mount a persistent volume at exactly that path"
+
+
+def task_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    for path in uncovered_volumes(spec, marathon.instances(spec.id)):
+        message = f"no volume covers the image's VOLUME {path}, so {_LOST}"
+        yield AppWarning(code=WarningCode.UNCOVERED_VOLUME, message=message, fix=_COVER)
+    yield from _forced_ends(marathon, spec)
+
+
+def foreseen_warnings(marathon: Marathon, spec: RunSpec) -> Iterator[Finding]:
+    """Those that a dry run can give for a new definition."""
+    for path in uncovered_volumes(spec, marathon.instances(spec.id)):
+        message = f"do not cover the image's VOLUME {path}, so {_LOST}"
+        yield Finding(Code.UNCOVERED_VOLUME, spec.id, "/container/volumes", message, _COVER)
+
+
+def _forced_ends(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    history = marathon.history.of(spec.id)
+    changed = max((event.at for event in history.changes if event.kind != EventKind.DEPLOYED), default=0.0)
+    kills = [event for event in history.incidents if event.kind == EventKind.GRACE_EXCEEDED and event.at >= changed]
+    if kills:
+        others = sum(event.count for event in kills) - 1
+        message = f"an {kills[-1].message}" + (f", like {others} more" if others else "")
+        field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
+        fix = f"it may have lost work. Make the program exit on SIGTERM, or raise {field}"
+        yield AppWarning(code=WarningCode.GRACE_EXCEEDED, message=message, fix=fix)
