@@ -111,7 +111,7 @@ def backup(
         meter=meter,
     )
     written = session.perform(operation, yes=yes, dry_run=dry_run, show=show_plan).outcome
-    return finish(file, archive, written.size, AFTER_BACKUP) if written else ExitCode.CHANGES_PENDING
+    return finish(file, archive, written.kept, AFTER_BACKUP) if written else ExitCode.CHANGES_PENDING
 
 
 def _cluster_data(session: Session, *, dry_run: bool) -> Data:
@@ -128,7 +128,7 @@ def _cluster_data(session: Session, *, dry_run: bool) -> Data:
         data = trees.read(zookeeper, session.cluster)
     if trees.interrupted(data) is not None or instances.unfilled(data):
         raise RefusedError("a restore of this cluster was interrupted", fix="finish it first: mesosctl restore FILE")
-    if not trees.apps(data):  # a nightly run must not replace the last good backup by an empty one
+    if not trees.apps(data):
         with session.run("backup") as run:
             run.gather()
         if loss := lost_data(session.cluster, run.facts):

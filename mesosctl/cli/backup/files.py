@@ -17,6 +17,7 @@ from mesosctl.model import Secret
 
 if TYPE_CHECKING:
     from mesosctl.operations.backup.contents import Contents, SavedVolume
+    from mesosctl.operations.backup.previous import KeptBackup
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 SHORTEST = 8
@@ -45,12 +46,14 @@ def new_passphrase(reference: str | None) -> Secret:
 
 def opened(file: Path, reference: str | None) -> tuple[Contents, Secret]:
     """Open a backup file. Returns its passphrase too. Raises RefusedError and UsageError."""
-    from mesosctl.operations.backup import contents, sealed
+    from mesosctl.operations.backup import contents, previous, sealed
 
     data = sealed.read(file)
     passphrase = _passphrase(reference, twice=False)
     archive = contents.read(data, passphrase, file)
     _note(file, archive)
+    if kept := previous.kept_beside(file):
+        click.echo(f"note: an earlier file was kept because it may hold more: {kept[-1]}", err=True)
     return archive, passphrase
 
 
@@ -116,33 +119,36 @@ def save(
     file: Path, archive: Contents, held: Iterable[str], *, passphrase: str | None, dry_run: bool, yes: bool, after: str
 ) -> ExitCode:
     """Show what a backup file will hold, and write it; ask first if that replaces one. `after` is the next step."""
-    from mesosctl.operations.backup import contents
+    from mesosctl.operations.backup import previous
 
     replaces = announce(file, archive, held)
     if dry_run:
         return ExitCode.CHANGES_PENDING
     if replaces:
         agree("Replace it?", yes)
-    return finish(file, archive, contents.write(file, archive, new_passphrase(passphrase)), after)
+    return finish(file, archive, previous.write_over(file, archive, new_passphrase(passphrase)), after)
 
 
 def announce(file: Path, archive: Contents, held: Iterable[str]) -> bool:
     """Show what a backup file will hold. Returns whether it will replace one."""
     replaces = check_target(file)
     _note(file, archive)
-    outcome.note(replaces=bool(replaces), bytes=None)
+    outcome.note(replaces=bool(replaces), bytes=None, kept=None)
     show(f"{file} will contain, from {archive.cluster}:", held)
     if replaces:
         click.echo(replaces)
     return bool(replaces)
 
 
-def finish(file: Path, archive: Contents, written: int, after: str) -> ExitCode:
-    """Record and report that a backup file of this size has been written."""
+def finish(file: Path, archive: Contents, kept: KeptBackup | None, after: str) -> ExitCode:
+    """Record and report that a backup file has been written."""
     from mesosctl.operations.backup import control_machine
 
     control_machine.remember(archive)
-    outcome.note(bytes=written)
+    written = file.stat().st_size
+    outcome.note(bytes=written, kept=str(kept.path) if kept else None)
+    if kept:
+        click.echo(f"warning: the previous file was kept as {kept.path}, because {kept.reason}", err=True)
     click.echo(f"Wrote {file} ({size(written)}). {after}")
     return ExitCode.OK
 

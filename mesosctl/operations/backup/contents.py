@@ -82,13 +82,6 @@ class Contents(msgspec.Struct, frozen=True):
         return time.strftime("%Y-%m-%d %H:%M", time.localtime(self.made))
 
 
-def write(path: Path, contents: Contents, passphrase: Secret) -> int:
-    """Write a file without volumes. Returns its size. Raises MesosctlError."""
-    with writing(path, contents, passphrase):
-        pass
-    return path.stat().st_size
-
-
 @contextmanager
 def writing(path: Path, contents: Contents, passphrase: Secret) -> Iterator[sealed.Writer]:
     """Write a file for its owner alone, whole or not at all. The block adds its volumes. Raises MesosctlError."""

@@ -17,10 +17,10 @@ from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.model import Host, Secret
-from mesosctl.operations.backup import contents, instances
+from mesosctl.operations.backup import instances, previous
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.instances import OwnedVolume
-from mesosctl.operations.backup.sealed import Streams
+from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
@@ -72,7 +72,7 @@ class BackupPlan(Plan):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackupWritten(Outcome):
-    size: int
+    kept: previous.KeptBackup | None
 
 
 @dataclass(kw_only=True)
@@ -123,7 +123,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
 
     def apply(self, plan: BackupPlan, context: Context) -> BackupWritten:
         pauses = Pauses(context)
-        with contents.writing(self.file, plan.contents, self.ask_passphrase()) as writer:
+
+        def add_volumes(writer: Writer) -> None:
             for instance in plan.instances:
                 with pauses.stopped(instance.stopped, instance.volumes):
                     for volume in instance.volumes:
@@ -133,8 +134,10 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
                             self.meter(volume.app, volume.used_bytes) as on_progress,
                         ):
                             writer.add_stream(counted(chunks, on_progress))
+
+        kept = previous.write_over(self.file, plan.contents, self.ask_passphrase(), add_volumes)
         pauses.await_return(done=f"{self.file} is complete")
-        return BackupWritten(size=self.file.stat().st_size)
+        return BackupWritten(kept=kept)
 
 
 def _by_instance(volumes: Sequence[OwnedVolume]) -> list[list[OwnedVolume]]:

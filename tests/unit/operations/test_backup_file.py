@@ -16,7 +16,7 @@ import pytest
 from mesosctl import __version__
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
-from mesosctl.operations.backup import contents, sealed
+from mesosctl.operations.backup import contents, previous, sealed
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data, SavedVolume, Znode
 
 PASSPHRASE = Secret("test", "correct horse")
@@ -44,7 +44,7 @@ def cheap() -> Iterator[None]:
 @pytest.fixture(scope="module")
 def written(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("backup") / "file"
-    assert contents.write(path, CONTENTS, PASSPHRASE) == path.stat().st_size
+    assert previous.write_over(path, CONTENTS, PASSPHRASE) is None
     return path
 
 
@@ -165,7 +165,7 @@ def test_a_full_disk_leaves_the_former_file(written: Path, tmp_path: Path, monke
 
     monkeypatch.setattr(os, "fsync", full)
     with pytest.raises(MesosctlError, match="cannot be written: No space left"):
-        contents.write(path, CONTENTS, PASSPHRASE)
+        previous.write_over(path, CONTENTS, PASSPHRASE)
     assert path.read_bytes() == written.read_bytes()
     assert list(tmp_path.iterdir()) == [path]
 
@@ -185,3 +185,28 @@ def test_no_other_file_is_overwritten(tmp_path: Path) -> None:
     assert (done.returncode, done.stdout) == (4, "")
     assert "exists and is not a backup" in done.stderr
     assert inventory.read_text().startswith("name: c1")
+
+
+VOLUME = SavedVolume(app="/db", instance="db.1", path="data", id="db#data#1", host="a1")
+
+
+@pytest.mark.parametrize(
+    ("old", "passphrase", "reason"),
+    [
+        (msgspec.structs.replace(CONTENTS, volumes=(VOLUME,)), PASSPHRASE, "the new one lacks its volumes' data"),
+        (msgspec.structs.replace(CONTENTS, cluster="c2"), PASSPHRASE, "it belongs to the cluster c2"),
+        (CONTENTS, Secret("test", "another one"), "it cannot be opened: the passphrase is wrong"),
+    ],
+)
+def test_no_run_overwrites_a_file_that_was_kept(old: Contents, passphrase: Secret, reason: str, tmp_path: Path) -> None:
+    path, originals = tmp_path / "file[1]", []
+    for _ in range(2):
+        with contents.writing(path, old, passphrase):
+            pass
+        os.utime(path, (0, 0))
+        originals.append(path.read_bytes())
+        kept = previous.write_over(path, CONTENTS, PASSPHRASE)
+        assert kept
+        assert kept.reason == reason
+        assert previous.write_over(path, CONTENTS, PASSPHRASE) is None
+    assert [kept.read_bytes() for kept in previous.kept_beside(path)] == originals

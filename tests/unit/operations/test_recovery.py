@@ -1,6 +1,7 @@
 """ZooKeeper's disasters on fake hosts: their diagnosis, `restore`, `recover without-backup` and `recover quorum`."""
 
 import json
+import shutil
 import uuid
 from contextlib import nullcontext
 from dataclasses import replace
@@ -25,6 +26,7 @@ from mesosctl.operations.backup import server_files, trees, znodes
 from mesosctl.operations.backup.contents import Data, Znode
 from mesosctl.operations.backup.server_files import ServerState
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
+from mesosctl.security import vault
 from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.tasks.safety_checks import zookeeper_members
 from tests.unit.cli.test_cli_outcome import PHRASE, cli  # noqa: F401
@@ -95,7 +97,7 @@ def stored(monkeypatch):
 
 @pytest.fixture
 def master(monkeypatch):
-    master = Mock()
+    master = Mock(**{"agents.return_value": []})
     monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
     return master
 
@@ -210,6 +212,22 @@ def test_an_emptied_zookeeper_does_not_replace_a_backup(mesosctl, stored, backup
     before, stored.return_value = Path("file").read_bytes(), ("F2", set())
     assert "[zookeeper-data]" in mesosctl(f"backup file {PHRASE} -y", 4).err
     assert Path("file").read_bytes() == before
+
+
+@pytest.mark.parametrize("command", ["backup", "state export"])
+def test_the_last_file_with_apps_outlasts_every_empty_one(command, mesosctl, hosts, backup):
+    before, hosts["a1"].facts = Path("file").read_bytes(), agent({}, ())
+    assert "the new one lacks its apps" in mesosctl(f"{command} file {PHRASE} -y").err
+    assert json.loads(mesosctl(f"{command} file {PHRASE} -y -o json").out)["kept"] is None
+    assert [kept.read_bytes() for kept in Path().glob("file.kept-*")] == [before]
+
+
+def test_the_last_file_with_the_key_of_the_authority_is_kept(mesosctl):
+    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    vault.keep(cluster())
+    mesosctl(f"state export file {PHRASE}")
+    shutil.rmtree(cluster().state_dir)
+    assert "the new one lacks its authority's key" in mesosctl(f"state export file {PHRASE} -y").err
 
 
 def test_restore_starts_an_emptied_zookeeper_and_keeps_the_tasks(mesosctl, hosts, backup, zookeeper):
