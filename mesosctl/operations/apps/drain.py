@@ -8,7 +8,7 @@ when the master drains the agent.
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -17,12 +17,12 @@ from mesosctl.clients import workloads
 from mesosctl.clients.errors import Locked, Unavailable
 from mesosctl.clients.jobs import ActiveRun, runs_by_host
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.clients.master import Agent, Master
+from mesosctl.clients.master import Agent, Master, is_of
 from mesosctl.clients.state import waiting
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
@@ -116,8 +116,16 @@ class Drain:
         own = self._marathon.framework_id() if self._marathon else None
         others = tuple(name for id, name in self._master.frameworks(agent).items() if id != own)
         original = self._original_counts(current)
-        moves = drain_plan.moves(agent, agents, current, original, waits_for_room=self._waits_for_room)
+        moves = drain_plan.moves(
+            agent, agents, current, original, waits_for_room=self._waits_for_room, silent=self._silent(agents)
+        )
         return Moves(agent, moves, others, self._runs(agent))
+
+    def _silent(self, agents: Sequence[Agent]) -> list[str]:
+        """The other hosts whose agents are down. The master reports a drained agent as inactive too."""
+        responding = [agent for agent in agents if agent.connected or agent.deactivated]
+        others = (host for host in self._cluster.with_role(Role.AGENT) if host.name != self._host.name)
+        return [host.name for host in others if not any(is_of(agent, host) for agent in responding)]
 
     def _runs(self, agent: Agent) -> tuple[ActiveRun, ...]:
         return runs_by_host(self._marathon).get(agent.hostname, ()) if self._marathon else ()

@@ -10,6 +10,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
+from mesosctl.text import host_list
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,11 +66,13 @@ def moves(
     *,
     waits_for_room: bool = True,
     together_with: Sequence[Agent] = (),
+    silent: Sequence[str] = (),
 ) -> tuple[Move, ...]:
     """What happens to the apps and pods of an agent, and of those that are drained `together_with` it.
 
     `original` has the instance counts from before an interrupted drain, for those that it has scaled up. Unless the
-    drain `waits_for_room`, tasks for which no other agent has room are killed.
+    drain `waits_for_room`, tasks for which no other agent has room are killed. `silent` are the other hosts of the
+    inventory whose agents are down: if only they could take tasks, that is a lack of room that may pass.
     """
     leaving = {node.id: node for node in (agent, *together_with)}
     candidates = [node for node in agents if node.id not in leaving and node.connected and not node.deactivated]
@@ -84,6 +87,8 @@ def moves(
         needed = len(here) if workload.is_resident else max(0, min(len(here), instances - outside))
         placed = [node for replica in workload.replicas if not replica.ending for node in agents if replica.is_on(node)]
         count, reason, waits = _place(workload, needed, candidates, placed, free, waits_for_room)
+        if needed and silent and waits_for_room and not candidates and not workload.pinned:
+            count, reason, waits = needed, "", f"no other agent is responding ({host_list(silent, 60)})"
         if workload.actions and workload.id not in original:
             waits = "its deployment has to finish first"
         tasks = tuple(replica.id for replica in here)

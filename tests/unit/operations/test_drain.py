@@ -279,3 +279,8 @@ def test_an_undrain_that_a_deployment_blocks_says_how_to_end_that(tmp_path):
         Drain(None, scaled_up, cluster(tmp_path), H3, timeout=1).undo()
     assert "mesosctl app cancel" in raised.value.fix
     assert "undrain" not in raised.value.fix
+
+
+def test_tasks_are_not_killed_because_the_other_agents_are_down():
+    (move,) = drain_plan.moves(AGENT, [AGENT], workloads.read(marathon(app("h1"))), {}, silent=["h2"])
+    assert (move.killed, move.waits) == (0, "no other agent is responding (h2)")
