@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 
+from mesosctl.clients.master import is_of
 from mesosctl.errors import UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.apps import drain_plan
@@ -71,6 +72,13 @@ def agent_named(cluster: Cluster, name: str) -> Host:
         agents = ", ".join(host.name for host in cluster.with_role(Role.AGENT))
         raise UsageError(f"the inventory has no agent {name}", fix=f"known: {agents}")
     return cluster.host(name)
+
+
+def drained_hosts(context: Context) -> dict[str, str]:
+    """The names of the hosts whose agents are offered to no framework, by the agents' hostnames."""
+    with context.apis() as apis:
+        drained = [agent for agent in apis.master().agents() if agent.deactivated]
+    return {agent.hostname: host.name for agent in drained for host in context.cluster.hosts if is_of(agent, host)}
 
 
 @contextmanager

@@ -19,6 +19,7 @@ from mesosctl.operations import services
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.context import Context
+from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.recovery_steps import run_steps
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.configuration import marathon_flags
@@ -152,11 +153,14 @@ def await_release(context: Context, losses: Losses) -> None:
     Marathon releases a volume when it is offered. Apache's and that of 0.2 ask for no offers while they are idle, but
     get all of them after a restart.
     """
-    left = _unreleased(context, losses.volumes, losses.tasks)
+    drained = drained_hosts(context).values() if losses.volumes else ()
+    not_offered = {volume for volume in losses.volumes if volume.host in drained}
+    left = _unreleased(context, set(losses.volumes) - not_offered, losses.tasks)
     if left:
         marathon = services.restart_step(MARATHON, secrets.token_hex(4))
         run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
         left = _unreleased(context, left, losses.tasks)
+    left |= not_offered
     if released := len(losses.volumes) - len(left):
         context.events.say(f"Released {plural(released, 'volume')}")
     for volume in sorted(left, key=lambda volume: volume.id):

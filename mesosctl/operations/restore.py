@@ -21,6 +21,7 @@ from mesosctl.operations.backup.contents import Data, SavedVolume
 from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
+from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
@@ -57,6 +58,8 @@ class RestorePlan(Plan):
     """The volumes of the backup that are filled from it. Its other ones still exist, and keep their newer data."""
     only_fills: bool = False
     """An earlier restore has done everything else."""
+    places: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """By app, the hostname of each restored instance."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -116,6 +119,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 empty_volumes=[],
                 filled=unfilled,
                 only_fills=True,
+                places=instances.hosts_by_app(present),
             )
         workloads = orphaned_workloads.ask(context)
         data = self._fitted(present, workloads)
@@ -135,6 +139,7 @@ class Restore(Operation[RestorePlan, Restored]):
             losses=on_agents,
             ending_runs=sorted(trees.active_runs(present) - trees.active_runs(self.data)),
             filled=self._to_fill(data),
+            places=instances.hosts_by_app(data),
         )
 
     def _fitted(self, present: Data, workloads: Workloads) -> Data:
@@ -170,8 +175,10 @@ class Restore(Operation[RestorePlan, Restored]):
         else:
             empty = self._restore_state(plan, context)
         self._fill(context)
+        drained = drained_hosts(context)
+        waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
         with context.apis() as apis:
-            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say)
+            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say, drained=waiting)
         return Restored(empty_volumes=empty, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: Context) -> list[str]:

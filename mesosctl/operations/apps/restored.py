@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 
 from mesosctl.clients.errors import Unavailable
@@ -28,8 +28,14 @@ def await_tasks(
     tell: Callable[[str], None],
     clock: Callable[[], float] = time.monotonic,
     sleep: Callable[[float], None] = time.sleep,
+    *,
+    drained: Mapping[str, Sequence[str]] | None = None,
 ) -> None:
-    """Return once each app has as many running tasks as `wanted`. Raises MesosctlError if some do not come."""
+    """Return once each app has as many running tasks as `wanted`. Raises MesosctlError if some do not come.
+
+    `drained` has, by app, the host of each instance whose agent is drained. One that finds no other place is left out.
+    """
+    drained = drained or {}
     total, runs = sum(wanted.values()), -1
     begin = changed = clock()
     behind: list[AppState] = []
@@ -37,13 +43,22 @@ def await_tasks(
         with suppress(TransportError, Unavailable):
             apps = look(marathon, wanted)
             now = sum(min(wanted[id], _running(app)) for id, app in apps.items())
-            behind = [app for id, app in apps.items() if _running(app) < wanted[id]]
+            missing = {id: wanted[id] - _running(app) for id, app in apps.items() if _running(app) < wanted[id]}
+            excused = {
+                id: count
+                for id, count in missing.items()
+                if count <= len(drained.get(id, ())) and _has_no_place(apps[id])
+            }
+            behind = [apps[id] for id in missing if id not in excused]
             if now != runs:
                 runs, changed = now, clock()
                 tell(f"{runs} of {plural(total, 'task')} running" if total else "no tasks to wait for")
-            if runs == total and clock() - changed >= SETTLED_SECONDS:
+            if runs + sum(excused.values()) == total and clock() - changed >= SETTLED_SECONDS:
+                for id in excused:
+                    for host in sorted(set(drained[id])):
+                        tell(f"{id} waits for {host}, which is drained. To start it: mesosctl undrain {host}")
                 return
-        is_declined = bool(behind) and all(app.waiting and app.waiting.reasons and not app.staged for app in behind)
+        is_declined = bool(behind) and all(map(_is_declined, behind))
         if clock() - begin > APPS_SECONDS or (is_declined and clock() - changed > DECLINED_SECONDS):
             lines = [f"  {app.id}: {app.waiting or app.failure or app.summary}" for app in behind[:SHOWN]]
             raise MesosctlError(
@@ -51,6 +66,15 @@ def await_tasks(
                 fix="Marathon keeps trying. mesosctl app list shows the apps, and mesosctl app update changes one",
             )
         sleep(1)
+
+
+def _is_declined(app: AppState) -> bool:
+    return bool(app.waiting and app.waiting.reasons and not app.staged)
+
+
+def _has_no_place(app: AppState) -> bool:
+    """If all agents are drained, there are no offers to decline."""
+    return _is_declined(app) or bool(app.waiting and not app.waiting.offers and not app.waiting.delay)
 
 
 def _running(app: AppState) -> int:

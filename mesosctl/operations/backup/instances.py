@@ -67,6 +67,15 @@ def volumes(data: Data) -> Iterator[OwnedVolume]:
                 )
 
 
+def hosts_by_app(data: Data) -> dict[str, list[str]]:
+    """The agent's hostname of each instance that is meant to run, and has a task or volumes."""
+    hosts: dict[str, list[str]] = {}
+    for _, _, instance in trees.instances(data):
+        if instance["goal"] == "Running" and (host := (instance.get("agent") or {}).get("host")):
+            hosts.setdefault(instance["app"][0], []).append(host)
+    return hosts
+
+
 def omitted(contents: Contents) -> list[OwnedVolume]:
     """The volumes whose data a backup lacks."""
     saved = {volume.id for volume in contents.volumes}

@@ -11,7 +11,7 @@ from tests.unit.apps.test_app_wait import answered, queued
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 
 
-def wait(states, queue=()):
+def wait(states, queue=(), drained=None):
     """The seconds that it waited, and its error. `states` gives the states of an app's two tasks at a time."""
     now = [0.0]
 
@@ -25,7 +25,12 @@ def wait(states, queue=()):
 
     try:
         restored.await_tasks(
-            SimpleNamespace(apps=apps, queue=lambda: queued(queue)), {"/web": 2}, str, lambda: now[0], sleep
+            SimpleNamespace(apps=apps, queue=lambda: queued(queue)),
+            {"/web": 2},
+            str,
+            lambda: now[0],
+            sleep,
+            drained=drained,
         )
     except MesosctlError as error:
         return now[0], str(error)
@@ -44,6 +49,12 @@ def test_a_task_may_take_minutes_to_start():
 
 def test_tasks_that_only_the_backup_knows_do_not_count():
     assert wait(lambda now: [] if 2 <= now < 20 else ["TASK_RUNNING"] * 2) == (25, "")
+
+
+def test_only_the_instances_of_a_drained_host_are_not_waited_for():
+    queue, drained = [{"app": {"id": "/web"}, "processedOffersSummary": DECLINED}], {"/web": ["a1"]}
+    assert wait(lambda now: ["TASK_RUNNING"], queue, drained) == (5, "")
+    assert "only 0 of 2" in wait(lambda now: [], queue, drained)[1]
 
 
 @pytest.mark.parametrize(
