@@ -335,7 +335,7 @@ def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
         places = {
             f"/container/volumes({index})/containerPath": volume.containerPath
             for index, volume in enumerate(spec.volumes)
-            if volume.persistent
+            if volume.persistent or volume.hostPath
         }
     for path, place in places.items():
         if place in _OUTPUT_FILES:

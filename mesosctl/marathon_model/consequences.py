@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from typing import NamedTuple
 
-from mesosctl.marathon_model.answers.verdict import Action, Consequences, GainedAndLost
+from mesosctl.marathon_model.answers.verdict import Action, Consequences, GainedAndLost, VolumeChange
 from mesosctl.marathon_model.app import App
 from mesosctl.marathon_model.group import RunSpec
 from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute, exposure
 from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, vip_labels
 from mesosctl.marathon_model.versions import same_config
+from mesosctl.marathon_model.volume_changes import defined_sizes, shown_names
 
 
 class ClusterServices(NamedTuple):
@@ -46,7 +47,8 @@ def consequences(
         ports=compared(lambda side: _ports(side, ingress)) if ingress else GainedAndLost(),
         names=compared(_names) if services.has_names else GainedAndLost(),
         vips=compared(_vips) if services.has_names else GainedAndLost(),
-        volumes=compared(_volumes),
+        volumes=compared(defined_sizes),
+        changed_volumes=tuple(_changed_volumes(before, after)) if before and after else (),
     )
 
 
@@ -84,7 +86,8 @@ def _vips(spec: RunSpec) -> Iterator[str]:
     return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in vip_labels(spec)[0])
 
 
-def _volumes(spec: RunSpec) -> Iterator[str]:
-    if isinstance(spec, App):
-        return (volume.containerPath for volume in spec.volumes if volume.persistent)
-    return (volume.name for volume in spec.volumes if volume.persistent)
+def _changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
+    paths, sizes, new_paths = shown_names(before), defined_sizes(before), shown_names(after)
+    for name, size in defined_sizes(after).items():
+        if name in sizes and (size > sizes[name] or new_paths[name] != paths[name]):
+            yield VolumeChange(path_before=paths[name], path=new_paths[name], size_before=sizes[name], size=size)

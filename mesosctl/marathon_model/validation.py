@@ -7,7 +7,7 @@ application-groups}.md of 1.5.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 
 from mesosctl.marathon_model.app import (
     App,
@@ -27,7 +27,8 @@ from mesosctl.marathon_model.app import (
 )
 from mesosctl.marathon_model.errors import Violation
 from mesosctl.marathon_model.group import ROOT, Group, RunSpec, cycle, run_specs, walk, well_formed
-from mesosctl.marathon_model.pod import Pod, PodConstraint
+from mesosctl.marathon_model.pod import PodConstraint
+from mesosctl.marathon_model.volume_changes import VolumeSizes, defined_sizes, volume_violations
 from mesosctl.patterns import PatternError, check_pattern
 
 MAX_INT = 2**31 - 1
@@ -440,12 +441,11 @@ def _unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Viol
 
 # Groups.
 
-_CREATE_AGAIN = "destroy it and create it again, after you have saved the data of its volumes (docs/volumes.md)"
-_RAISE_LIMIT = "to let it use more, keep this value and set resourceLimits.{}; or " + _CREATE_AGAIN
 
-
-def validate_group(root: Group, before: Group | None = None) -> list[Violation]:
-    """Everything that is wrong with the tree, and with its change from `before`."""
+def validate_group(
+    root: Group, before: Group | None = None, existing: Callable[[RunSpec], VolumeSizes] = defined_sizes
+) -> list[Violation]:
+    """Everything that is wrong with the tree, and with its change from `before`. `existing` gives an app's volumes."""
     wrong = [violation for group in walk(root) for violation in _ids(group)]
     if ids := cycle(root):
         wrong.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(ids)}"))
@@ -453,7 +453,7 @@ def validate_group(root: Group, before: Group | None = None) -> list[Violation]:
         old = run_specs(before)
         for id, spec in run_specs(root).items():
             if spec is not old.get(id, spec) and old[id].resident:
-                wrong.extend(_resident_change(old[id], spec))
+                wrong.extend(volume_violations(old[id], spec, existing(old[id])))
     return wrong
 
 
@@ -461,30 +461,3 @@ def _ids(group: Group) -> Iterator[Violation]:
     twice = (group.apps.keys() & group.groups.keys()) | (group.pods.keys() & (group.apps.keys() | group.groups.keys()))
     for id in sorted(twice):
         yield Violation("/", f"there may be only one app, group or pod with the id {id}")
-
-
-def _resident_change(old: RunSpec, new: RunSpec) -> Iterator[Violation]:
-    """Violations of changes that a resident app or pod cannot make: its instances keep what is reserved for them."""
-    if type(old) is not type(new):
-        yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
-        return
-    for (path, what, before), (_, _, after) in zip(_reserved(old), _reserved(new), strict=True):
-        if before != after:
-            fix = _RAISE_LIMIT.format(path[1:]) if path in ("/cpus", "/mem") else _CREATE_AGAIN
-            yield Violation(path, f"the {what} of {new.id}, which is resident, cannot be changed", fix=fix)
-
-
-def _reserved(spec: RunSpec) -> Iterator[tuple[str, str, object]]:
-    """Everything that an instance's reservation is made for: the field's path, its name in messages, and the value."""
-    volumes = {repr(volume) for volume in spec.volumes if volume.secret is None}
-    ports = sorted(port for port in spec.host_ports if port is not None)
-    if isinstance(spec, Pod):
-        yield "/volumes", "volumes", volumes
-        yield "/executorResources", "resources", spec.executorResources
-        yield "/containers", "resources", [container.resources for container in spec.containers]
-        yield "/containers", "host ports", ports
-        return
-    yield "/container/volumes", "volumes", volumes
-    for name in ("cpus", "mem", "disk", "gpus"):
-        yield f"/{name}", "resources", getattr(spec, name)
-    yield "/portDefinitions" if spec.network == "host" else "/container/portMappings", "host ports", ports

@@ -237,6 +237,7 @@ class _Mover:
         copies = [
             (sources[volume.path], await_volume(self._context, volume.id, destination.name))
             for volume in reserved.spare.volumes
+            if volume.path in sources  # one that was added since the instance last started has nothing to copy
         ]
         require_space(self._context, copies)
 
@@ -245,6 +246,8 @@ class _Mover:
         assert stopped.site
         assert stopped.spare
         targets = {volume.path: volume.id for volume in stopped.spare.volumes}
+        if any(volume.path not in targets for volume in stopped.site.volumes):
+            raise MesosctlError(f"{stopped.app} has got another volume since its move began", fix="run this again")
         for volume in stopped.site.volumes:
             self._context.events.say(f"{stopped.app}: stopped; copying volume {volume.path} to {destination.name}")
             # Only the agent knows for sure that the task is gone: Marathon also gives up one that it cannot reach.

@@ -23,12 +23,12 @@ from mesosctl.clients.volumes import app_of_volume
 from mesosctl.clients.workloads import LOCAL_VOLUMES, Workload
 from mesosctl.errors import MesosctlError
 from mesosctl.marathon_model import parse_pod, put
+from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.operations import volume_moves
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.volume_target import UnfitTarget
 from mesosctl.runtime.marathon.api import residents as routes
 from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from tests.unit.marathon.test_marathon_holds import next_leader

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 import click
+from msgspec.structs import asdict
 
 from mesosctl.cli.layout import say
 from mesosctl.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
@@ -64,6 +65,11 @@ def _lines(consequences: Consequences, will: str) -> Iterator[tuple[str, str | N
         yield f"{name} {will} resolve", None
     for volume in consequences.volumes.gained:
         yield f"the volume {volume} {will} be created", None
+    for change in consequences.changed_volumes:
+        if change.path != change.path_before:
+            yield f"the volume {change.path_before} {will} be mounted at {change.path}, with its data", None
+        if change.size > change.size_before:
+            yield f"the volume {change.path} {will} grow from {change.size_before} to {change.size} MB", None
     if consequences.restarts and consequences.action != "restart":
         yield f"{plural(consequences.restarts, 'instance')} {will} be restarted", None
 
@@ -85,5 +91,6 @@ def _consequences_document(consequences: Consequences) -> dict[str, object]:
         "names": both(consequences.names),
         "vips": both(consequences.vips),
         "volumes": both(consequences.volumes),
+        "changed_volumes": [asdict(change) for change in consequences.changed_volumes],
         "without_effect": list(consequences.without_effect),
     }

@@ -23,6 +23,8 @@ class SiteVolume(msgspec.Struct, frozen=True):
     """The path in the container; for a pod, the volume's name."""
     id: str
     """The persistence id."""
+    size: int = 0
+    """In MB; 0 if it is unknown, or if the agent could not create the volume."""
 
 
 class VolumeSite(msgspec.Struct, frozen=True, rename="camel"):
@@ -54,6 +56,8 @@ class Resident(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """Why the last attempt at that first start failed."""
     held_for: str = ""
     """Why it is held stopped; "" if it is not."""
+    resizing: bool = False
+    """Whether its reservation or its volumes have yet to grow to what its app defines."""
     site: VolumeSite | None = None
     """The volumes that its tasks use; None until they exist."""
     move: MoveStage | None = None

@@ -112,6 +112,15 @@ class GainedAndLost(msgspec.Struct, frozen=True, omit_defaults=True):
         return bool(self.gained or self.lost)
 
 
+class VolumeChange(msgspec.Struct, frozen=True, rename="camel"):
+    """A persistent volume that keeps its data, and gets another path or size. Sizes are in MB."""
+
+    path_before: str
+    path: str
+    size_before: int
+    size: int
+
+
 Action = Literal["create", "replace", "scale", "restart", "destroy", "none"]
 
 
@@ -135,6 +144,7 @@ class Consequences(msgspec.Struct, frozen=True, omit_defaults=True, rename="came
     """`shopdb.marathon.l4lb.thisdcos.directory:5432`."""
     volumes: GainedAndLost = GainedAndLost()
     """Persistent volumes, by name: `gained` are created, and `lost` are released with their data."""
+    changed_volumes: tuple[VolumeChange, ...] = ()
     without_effect: tuple[str, ...] = ()
     """Fields and labels that will have no effect. Each also has a mistake or a warning, which says why."""
 

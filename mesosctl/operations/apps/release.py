@@ -10,6 +10,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
+from mesosctl.inspection.apps.kept_volumes import describe_kept_now
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
 from mesosctl.operations.apps.admission import known_unserved, lost_fields
 from mesosctl.operations.apps.events import (
@@ -146,6 +147,7 @@ class AppsRelease:
             patiently(requests.roll_back)
             self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
             reports = self._await_rollback() if self._options.wait else ()
+            kept_volumes = patiently(self._kept_volumes)
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
             return incomplete_rollback(self._connection, cause, error)
@@ -155,7 +157,12 @@ class AppsRelease:
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
         lines = [f"{id} {self._described(id)}{summaries.get(id, '')}" for id in sorted(requests.results)]
-        return completed_rollback(cause, [*(secret.text for secret in secrets), *lines])
+        return completed_rollback(cause, [*(secret.text for secret in secrets), *lines, *kept_volumes])
+
+    def _kept_volumes(self) -> list[str]:
+        results = self._requests.results
+        restored = (change for change in self._plan.released if results.get(change.id) is RollbackResult.RESTORED)
+        return [line for change in restored for line in describe_kept_now(self._connection.marathon, change.before)]
 
     def _described(self, id: str) -> str:
         result = self._requests.results[id]

@@ -19,6 +19,7 @@ from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.diff import differences
+from mesosctl.inspection.apps.kept_volumes import keeping_volumes
 from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
@@ -127,6 +128,7 @@ class ReleaseRequests:
         except NotFound:
             return result if result is RollbackResult.DESTROYED else RollbackResult.SUPERSEDED
         earlier = specs.definition_of(change.before) if change.before else specs.suspended_by_rollback(change.after)
+        earlier = keeping_volumes(self._marathon, earlier, present)
         if present.get("version") != deployment.version and differences(change.after, present, whole=True):
             is_back = result is not RollbackResult.DESTROYED and not differences(earlier, present, whole=True)
             return result if is_back else RollbackResult.SUPERSEDED

@@ -16,7 +16,9 @@ from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
+from mesosctl.inspection.apps.kept_volumes import describe_kept, keeping_volumes
 from mesosctl.inspection.apps.lookup import absolute, find
+from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.operations.apps.admission import change_of, known_unserved
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
@@ -45,9 +47,12 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
         present = find(connection, self.name)
         past = VersionHistory(connection.marathon, present)
         version = past.named(self.to) if self.to else past.previous()
-        change = compared(present.spec, past.restored(version), whole=True, kind=ChangeKind.ROLLBACK)
+        earlier = past.restored(version)
+        restored = keeping_volumes(connection.marathon, earlier, present.spec)
+        kept = tuple(describe_kept(earlier, restored))
+        change = compared(present.spec, restored, whole=True, kind=ChangeKind.ROLLBACK)
         if change.kind is ChangeKind.NONE:
-            return AppRollbackPlan(pending=False, changes=(change,), version=version)
+            return AppRollbackPlan(pending=False, changes=(change,), version=version, warnings=kept)
         # A deployment of this app alone is replaced even without --force: it is what the rollback undoes.
         running = deployments.in_progress(connection.marathon, [change.id])
         own = next((deployment for deployment in running if deployment.affected == (change.id,)), None)
@@ -56,10 +61,11 @@ class RollBackApp(MarathonOperation[AppRollbackPlan, AppEvent, AppsOutcome]):
             version=version,
             cancels=own.id if own and _is_undone_by_cancelling(own, past, change, version) else None,
             force=self.force or own is not None,
-            warnings=("that version has had failures; see its history",) if version in past.failed else (),
+            warnings=("that version has had failures; see its history", *kept) if version in past.failed else kept,
         )
         requests = change_of([change.after], force=plan.force)
-        return admitted(plan, connection, requests, command="app rollback", accepted=self.accepted)
+        accepted = (*self.accepted, Code.UNKNOWN_VOLUME) if kept else self.accepted  # nothing mounts an added one
+        return admitted(plan, connection, requests, command="app rollback", accepted=accepted)
 
     def apply(self, plan: AppRollbackPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         if not plan.pending:

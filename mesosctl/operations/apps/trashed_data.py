@@ -9,6 +9,7 @@ from mesosctl.clients import specs
 from mesosctl.clients.placement import allowed_hostnames
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.inspection.apps.kept_volumes import volume_names
 from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.model import Role
 from mesosctl.operations.apps.plans import SpecChange
@@ -42,6 +43,7 @@ class TrashedData:
         """Marathon does not know where restored data wait, so only a constraint takes the app to them."""
         for change in self.created:
             waiting = self._waiting_for(change.id)
+            yield from _under_other_names(change, waiting)
             with_data = sorted({self.hostnames[entry.host] for entry in waiting})
             if waiting and set(allowed_hostnames(change.after, self.hostnames.values())) - set(with_data):
                 entries = ", ".join(f"{entry.entry} on {entry.host}" for entry in waiting)
@@ -66,6 +68,21 @@ class TrashedData:
 
     def _waiting_for(self, id: str) -> list[StoredVolume]:
         return [entry for entry in self.entries if entry.claim.startswith(id_prefix(id))]
+
+
+def _under_other_names(change: SpecChange, waiting: Sequence[StoredVolume]) -> Iterator[Finding]:
+    """Data wait for a volume's name. One that was moved to another path has a name that its file no longer gives."""
+    for entry in waiting:
+        name = entry.claim.removeprefix(id_prefix(change.id)).rpartition("#")[0]
+        names = volume_names(change.after)
+        if names and name not in names:
+            yield Finding(
+                code=WAITING_DATA,
+                id=change.id,
+                field="/",
+                message=f"restored data ({entry.entry}) are waiting for a volume named {name}, which it does not have",
+                fix=f"give the volume `containerPath: {name}`, and mount it at its path with `hostPath: {name}`",
+            )
 
 
 def _constraint(hostnames: Sequence[str]) -> str:

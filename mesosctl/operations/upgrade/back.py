@@ -100,26 +100,20 @@ def _lost_by_apps(context: Context, lacks: Collection[str]) -> tuple[list[str], 
     keeps_names = Role.NAMES not in lacks and bool(cluster.with_role(Role.NAMES))
     casualties = new_fields.casualties(apps, lacks, keeps_names=keeps_names)
     losses = [str(group) for group in casualties]
-    if "moves" in lacks:
-        losses += _unfinished_transfers(context)
+    if "moves" in lacks or "resizing" in lacks:
+        losses += _unfinished_volume_changes(context, lacks)
     return losses, {id for group in casualties for id in group.ids}
 
 
-def _unfinished_transfers(context: Context) -> list[str]:
+def _unfinished_volume_changes(context: Context, lacks: Collection[str]) -> list[str]:
     try:
         with context.apis() as apis:
-            apps = sorted(
-                {resident.app for resident in Residents(apis.marathon).list() if resident.held_for or resident.move}
-            )
+            residents = Residents(apis.marathon).list()
     except ResidentsUnsupported:
         return []  # an interrupted rollback has reached Marathon already
     except MesosctlError as error:
-        return [f"cannot check whether volumes are being moved or filled: {error.what}"]
-    loss = (
-        "cannot hold or move volumes: it will start a held instance, and release the second copy of a moving volume; "
-        "finish the interrupted command first"
-    )
-    return [str(new_fields.Casualties(apps, loss))] if apps else []
+        return [f"cannot check whether volumes are being moved, filled or enlarged: {error.what}"]
+    return list(map(str, new_fields.unfinished_changes(residents, lacks)))
 
 
 def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:

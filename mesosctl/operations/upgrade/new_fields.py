@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.marathon_model.names import is_shortened
 from mesosctl.operations.dependents.listing import Json, Listing
 
@@ -29,6 +30,7 @@ _FEATURES = {
     "route": _Feature("ingress_policy", "ignores the labels HAPROXY_n_TIMEOUT and HAPROXY_n_BACKEND_PROTOCOL"),
     "numeric user": _Feature("limits", "cannot start a container whose `user` is a number"),
     "never root": _Feature("limits", "will run new tasks as the image's user, even if that is root"),
+    "moved volume": _Feature("resizing", "cannot start a command whose volume has moved to another path"),
 }
 
 
@@ -57,6 +59,20 @@ def casualties(listing: Listing, lacks: Collection[str], *, keeps_names: bool) -
     return [Casualties(users[name], feature.loss) for name, feature in lacking.items() if users.get(name)]
 
 
+def unfinished_changes(residents: Sequence[Resident], lacks: Collection[str]) -> Iterator[Casualties]:
+    """The apps whose instances are in the middle of a change that the previous version cannot finish."""
+    moving = sorted({resident.app for resident in residents if resident.held_for or resident.move})
+    if moving and "moves" in lacks:
+        loss = (
+            "cannot hold or move volumes: it will start a held instance, and release the second copy of a moving volume"
+        )
+        yield Casualties(moving, f"{loss}; finish the interrupted command first")
+    resizing = sorted({resident.app for resident in residents if resident.resizing})
+    if resizing and "resizing" in lacks:
+        loss = "cannot enlarge reservations and volumes, so an instance will not start as defined"
+        yield Casualties(resizing, f"{loss}; first finish or cancel the deployment, or else run mesosctl app restart")
+
+
 def _features(spec: Json) -> Iterator[str]:
     if any(part.get("resourceLimits") for part in (spec, *spec.get("containers", ()))):
         yield "limits"
@@ -83,4 +99,4 @@ def _features(spec: Json) -> Iterator[str]:
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
     mounted = [PurePosixPath(volume["hostPath"]) for volume in volumes if volume.get("hostPath")]
     if any(path.is_relative_to(directory) for path in mounted for directory in persistent):
-        yield "volume"
+        yield "volume" if "docker" in container else "moved volume"

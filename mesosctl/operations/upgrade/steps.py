@@ -58,6 +58,7 @@ FEATURES = {
     "serving": "runtime/marathon/core/serving.py",
     "ingress_policy": "runtime/ingress/proofs.py",
     "moves": "marathon_model/answers/residents.py",
+    "resizing": "marathon_model/volume_changes.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
 

@@ -445,7 +445,7 @@ def test_with_persistent_volumes_everything_is_reserved() -> None:
     assert pod.upgradeStrategy.maximumOverCapacity == 0
     bigger = parse_pod({**raw, "executorResources": {"cpus": 1}})
     root = Group(pods={"/shop": pod})
-    assert [each.path for each in validate_group(put(root, bigger), root)] == ["/executorResources"]
+    assert validate_group(put(root, bigger), root) == []
 
 
 @pytest.mark.parametrize(

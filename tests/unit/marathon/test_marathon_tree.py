@@ -142,48 +142,6 @@ def test_scaling_keeps_the_version_of_the_configuration() -> None:
     assert not only_scales(old, restarted)
 
 
-def test_a_resident_app_keeps_what_is_reserved_for_it() -> None:
-    volumes = [{"containerPath": "data", "persistent": {"size": 10}}]
-    old = put(Group(), parse_app({"id": "/a", "cmd": "x", "container": {"volumes": volumes}}))
-    app = find(old, "/a")
-    assert validate_group(put(old, update_app(app, {"instances": 3, "cmd": "y"})), old) == []
-    more = {"cpus": 2, "container": {"volumes": [{"containerPath": "data", "persistent": {"size": 20}}]}}
-    wrong = validate_group(put(old, update_app(app, more)), old)
-    assert [violation.path for violation in wrong] == ["/container/volumes", "/cpus"]
-    assert validate_group(put(old, update_app(app, more)), Group()) == []
-
-
-VOLUME = {"containerPath": "data", "persistent": {"size": 10}}
-RESIDENT = {"id": "/a", "cmd": "x", "container": {"volumes": [VOLUME]}, "portDefinitions": [{"port": 31001}]}
-
-
-@pytest.mark.parametrize(
-    ("change", "paths"),
-    [
-        ({"portDefinitions": [{"port": 31001}, {"port": 0}]}, ["/portDefinitions"]),
-        ({"portDefinitions": []}, ["/portDefinitions"]),
-        ({"requirePorts": True}, ["/portDefinitions"]),
-        ({"container": {"volumes": []}}, ["/container/volumes"]),
-        ({"portDefinitions": [{"port": 31002, "name": "a-service-port-is-not-reserved"}]}, []),
-    ],
-)
-def test_a_resident_app_keeps_its_host_ports_and_its_volume(change, paths):
-    old = put(Group(), parse_app(RESIDENT))
-    wrong = validate_group(put(old, parse_app({**RESIDENT, **change})), old)
-    assert [violation.path for violation in wrong] == paths
-
-
-def test_a_resident_pod_keeps_its_host_ports():
-    def pod(port):
-        container = {"name": "c", "resources": {"cpus": 1, "mem": 32}, "endpoints": [{"name": "e", "hostPort": port}]}
-        return parse_pod({"id": "/p", "containers": [container], "volumes": [{"name": "v", "persistent": {"size": 1}}]})
-
-    old = put(Group(), pod(31001))
-    assert validate_group(put(old, pod(31001)), old) == []
-    [violation] = validate_group(put(old, pod(31002)), old)
-    assert violation.message == "the host ports of /p, which is resident, cannot be changed"
-
-
 def test_long_chains_of_dependencies() -> None:
     chain: list[dict[str, Any]] = [{"id": f"a{i}", "cmd": "x", "dependencies": [f"a{i - 1}"]} for i in range(1, 2000)]
     root = parse_group({"id": "/", "apps": [{"id": "a0", "cmd": "x"}, *chain]})

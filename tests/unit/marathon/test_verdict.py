@@ -12,7 +12,7 @@ from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from mesosctl.marathon_model import Setup, app_json, parse_app, run_specs, same_config
-from mesosctl.marathon_model.answers.verdict import PATH, Change, Consequences, GainedAndLost, Verdict
+from mesosctl.marathon_model.answers.verdict import PATH, Change, Consequences, GainedAndLost, Verdict, VolumeChange
 from mesosctl.marathon_model.consequences import ClusterServices
 from mesosctl.marathon_model.edits import requests_of
 from mesosctl.marathon_model.ingress import IngressFacts
@@ -174,11 +174,11 @@ def test_only_a_mistake_that_the_change_introduces_is_held_against_it() -> None:
     assert [mistake.field for mistake in upgraded.mistakes] == ["/replicas"]
 
 
-def test_a_resident_app_is_told_how_it_can_get_more_memory() -> None:
-    stored = web({"volumes": [DATA, mount("db-data")]}, mem=64)
-    (refusal,) = previewed(stored | {"mem": 256}, stored).refusals
-    assert "set resourceLimits.mem" in refusal.fix
-    assert not previewed(stored | {"resourceLimits": {"mem": 256}}, stored).refusals
+def test_a_volume_that_grows_and_moves_is_neither_created_nor_released() -> None:
+    stored = web({"volumes": [{"containerPath": "/old", "persistent": {"size": 8}}]}, mem=64)
+    changed = web({"volumes": [{"containerPath": "/new", "persistent": {"size": 16}}]}, mem=256)
+    (effect,) = previewed(changed, stored).consequences
+    assert (effect.volumes, effect.changed_volumes) == (GainedAndLost(), (VolumeChange("/old", "/new", 8, 16),))
 
 
 def test_a_url_may_be_removed_but_not_lost_through_an_ignored_label() -> None:

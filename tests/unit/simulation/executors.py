@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from mesosctl.runtime.executor.command_core import CommandExecutor
 from mesosctl.runtime.executor.task_life import Identity, Reports, TaskLife, has_killing_state
 from mesosctl.runtime.protocol.executor import Call, Event
-from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 from tests.unit.simulation.world import Process, Stream, post
 
 if TYPE_CHECKING:
@@ -36,6 +36,8 @@ class Container(Process):
         self.place = place
         self.framework_id = framework.id.value
         self.identity = Identity(framework.id, record.info.executor_id)
+        self.ends_when_idle = 1.0 if record.info.type is ExecutorInfo.Type.DEFAULT else 0.3
+        """The chance of that. A pod's executor always does."""
         self._checkpoint = framework.checkpoint
         self.commands: list[_Command] = []
         executor = CommandExecutor if record.is_command else _ManyTasks
@@ -243,6 +245,7 @@ class _ManyTasks:
 
     def _stop_if_done(self) -> None:
         if not any(life.is_alive for life in self._lives.values()) and (
-            self._stopping or (not self._reports.waiting and self._container.world.chance(0.3))
+            self._stopping
+            or (not self._reports.waiting and self._container.world.chance(self._container.ends_when_idle))
         ):
             self._container.after(0, lambda: self._container.exit(0))

@@ -6,120 +6,23 @@ Definitions come from the tables of fields and of limits. `make fuzz` runs many 
 from __future__ import annotations
 
 import os
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
-from functools import partial
-from pathlib import Path
 from typing import Any
-from unittest import mock
 
 import msgspec.inspect as types
 import pytest
 from hypothesis import event, given, settings
 from hypothesis import strategies as st
-from msgspec.structs import replace
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import ModelError, Setup, admit, parse_app, parse_pod, put, remove
+from mesosctl.marathon_model import ModelError, remove
 from mesosctl.marathon_model.field_table import MARATHON_LIMITS, TABLES, Implemented
-from mesosctl.marathon_model.job_admission import admit_job
-from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.structs import Condition
-from mesosctl.runtime.protocol.containers import CommandInfo
-from mesosctl.runtime.protocol.tasks import TaskInfo
 from tests import at_limits
 from tests.unit.marathon.test_marathon_fields import FORMS, VALUES, children, samples, with_field
-from tests.unit.simulation import executors
-from tests.unit.simulation.agents import Host
-from tests.unit.simulation.books import Books
-from tests.unit.simulation.coordination import ZooKeeper
-from tests.unit.simulation.marathons import ROLE, MarathonFramework
-from tests.unit.simulation.masters import MasterProcess
-from tests.unit.simulation.run import simulated
-from tests.unit.simulation.world import World
+from tests.unit.simulation.small_cluster import LIMITS, SETTLE_SECONDS, small_cluster
 
 Json = dict[str, Any]
 EXAMPLES = 1000 if os.environ.get("MESOSCTL_TESTS_BY_CHANCE") else 60
-LIMITS = ServerLimits((("instances", 12),))
-"""Each running instance costs a simulated executor. The other limits are the real ones."""
-SETUP = Setup(role=ROLE)
 LIMIT_OF = {limit.name: LIMITS.of(limit) for limit in MARATHON_LIMITS}
 BYSTANDER = {**at_limits.APP, "id": "/bystander"}
-_RESOURCES = "cpus:8;mem:8192;disk:4096;ports:[1-300]"
-_SETTLE_SECONDS = 20
-
-
-class _EndlessCommand(executors._Command):
-    """Whatever the task's command is."""
-
-    def __init__(self, container: executors.Container, task: TaskInfo) -> None:
-        super().__init__(container, replace(task, command=CommandInfo(value="1e9 0 0")))
-
-
-class _SilentProber:
-    """The agent's checks get no answer."""
-
-    def probe(self, target: object, done: object) -> Callable[[], None]:
-        return lambda: None
-
-
-class SmallCluster:
-    """One Marathon, one master and one agent. An exception in any of them fails the test."""
-
-    def __init__(self, world: World, folder: Path) -> None:
-        self.world = world
-        self.zookeeper = ZooKeeper(world)
-        self.books = Books(self.zookeeper.registry)
-        self.master = MasterProcess(world, self.zookeeper, self.books, "master", 1)
-        self.host = Host(world, self.zookeeper, self.books, "h1", folder, _RESOURCES)
-        self.framework = MarathonFramework(world, self.zookeeper, self.books, LIMITS)
-        self.host.start_soon(0)
-        self.framework.start_scheduler()
-
-    @property
-    def marathon(self) -> Marathon:
-        return self.framework.scheduler.core
-
-    def submit(self, kind: str, raw: Json) -> None:
-        """Raises ModelError."""
-        if kind == "job":
-            job = admit_job(raw, SETUP)
-            self.marathon.jobs.put(job)
-            self.marathon.jobs.run(job.id)
-            return
-        spec = admit(kind, raw, partial(parse_app if kind == "app" else parse_pod, raw), SETUP)
-        self.marathon.update_root(lambda root: put(root, spec))
-
-    def restart(self) -> None:
-        for process in (self.framework.scheduler, self.master, self.host.agent):
-            process.kill()
-        self.master = MasterProcess(self.world, self.zookeeper, self.books, "master", 2)
-        self.host.start_soon(0)
-        self.framework.start_scheduler()
-
-    def wait_for_bystander(self) -> None:
-        for _ in range(30):
-            self.world.clock.advance(_SETTLE_SECONDS)
-            if [instance.condition for instance in self.marathon.instances("/bystander")] == [Condition.RUNNING]:
-                return
-        raise AssertionError(self.marathon.diagnoses())
-
-
-@contextmanager
-def small_cluster() -> Iterator[SmallCluster]:
-    world = World(1)
-    with (
-        simulated(world) as folder,
-        mock.patch.object(executors, "_Command", _EndlessCommand),
-        mock.patch.object(_EndlessCommand, "prober", _SilentProber, create=True),
-        mock.patch.object(executors._Outside, "prober", _SilentProber, create=True),
-    ):
-        cluster = SmallCluster(world, folder)
-        try:
-            yield cluster
-        finally:
-            if cluster.host.agent:
-                cluster.host.agent.kill()
 
 
 def tasks_that_survive(kind: str, raw: Json) -> int | None:
@@ -129,13 +32,13 @@ def tasks_that_survive(kind: str, raw: Json) -> int | None:
             cluster.submit(kind, raw)
         except ModelError:
             return None
-        cluster.world.clock.advance(_SETTLE_SECONDS)
+        cluster.world.clock.advance(SETTLE_SECONDS)
         cluster.marathon.diagnoses()
         assert cluster.marathon.set_aside() == []
         stored = dict(cluster.marathon.specs)
         cluster.restart()
         assert (cluster.marathon.specs, cluster.framework.scheduler.archive.unreadable) == (stored, {})
-        cluster.world.clock.advance(_SETTLE_SECONDS)
+        cluster.world.clock.advance(SETTLE_SECONDS)
         assert cluster.marathon.set_aside() == []
         running = len(cluster.books.running)
         cluster.marathon.update_root(lambda root: remove(root, "/"), force=True)

@@ -12,6 +12,7 @@ from mesosctl.runtime.agent.containerizer.base import Holding, Isolator, Json
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.agent.sandbox import directory_within, link_within
 from mesosctl.runtime.agent.secret_files import SecretFiles, is_secret
+from mesosctl.runtime.agent.volumes import is_volume
 from mesosctl.runtime.names import published
 from mesosctl.runtime.process.spawn import Mount
 from mesosctl.runtime.protocol.containers import RLimitInfo
@@ -86,6 +87,8 @@ class VolumesIsolator(Isolator):
             path = volume.container_path
             if is_secret(volume) and not os.path.isabs(path):
                 link_within(executor.directory, _within(sandbox, path), secrets[path])
+            elif source := _linked_volume(executor, volume):
+                link_within(executor.directory, _within(sandbox, path), source)
             elif os.geteuid() != 0:
                 raise ValueError("This agent cannot mount volumes, because it does not run as root")
             else:
@@ -93,6 +96,16 @@ class VolumesIsolator(Isolator):
                     _mount(volume, Path(secrets[path]) if is_secret(volume) else _source(volume, sandbox), sandbox)
                 )
         return {"mounts": tuple(mounts)}
+
+
+def _linked_volume(executor: ExecutorRecord, mount: Volume) -> Path | None:
+    """Return the directory of the persistent volume, if the mount only gives one a second path in the sandbox."""
+    if mount.mode is not Volume.Mode.RW or os.path.isabs(mount.container_path):
+        return None
+    for held in filter(is_volume, executor.resources()):
+        if held.disk and held.disk.volume and held.disk.volume.container_path == mount.host_path:
+            return Path(executor.directory, held.disk.volume.container_path).readlink()
+    return None
 
 
 def _mount(volume: Volume, source: Path, sandbox: Path) -> Mount:

@@ -122,7 +122,9 @@ class TreeAdmission:
         for running in (progress.deployment for progress in marathon.deployments if progress.deployment.id == id):
             require_own(self._request, running.affected)
             if not self._force:
-                for check in self._checks_of_rights(marathon.root, reverted(marathon.root, running)):
+                for check in self._checks_of_rights(
+                    marathon.root, reverted(marathon.root, running, marathon.volume_sizes)
+                ):
                     check()
         return marathon.cancel(id, force=self._force, by=caller(self._request))
 

@@ -21,7 +21,7 @@ from mesosctl.runtime.marathon.api.real_use import measure
 from mesosctl.runtime.marathon.api.task_warnings import task_warnings
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
+from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
 
 
 class OverviewRoutes:
@@ -103,7 +103,6 @@ def _volumes(marathon: Marathon, spec: RunSpec) -> Iterator[InstanceVolume]:
     for instance in marathon.instances(spec.id):
         if not (instance.reservation and instance.agent):
             continue
-        sizes = {path: volume.size for path, volume in persistent_volumes(instance.app)}
-        for volume in instance.reservation.volumes:
-            size, host = sizes.get(volume.path, 0), instance.agent.host
+        for volume in recorded_volumes(instance):
+            size, host = volume.size, instance.agent.host
             yield InstanceVolume(id=volume.id, path=volume.path, size=size, host=host, in_use=instance.task is not None)

@@ -15,6 +15,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from mesosctl.marathon_model import RunSpec, Violation, app, pod
+from mesosctl.marathon_model.volume_changes import defined_sizes
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
 from mesosctl.runtime.marathon.task_users import NOBODY
 
@@ -199,7 +200,7 @@ class _Review:
                 yield "type", "must be DOCKER for an image"
             case app.DockerParameter() if not is_harmless(part.key, part.value):
                 yield "key", f"{part.key} {_ADMIN}"
-            case app.AppVolume(hostPath=str(path)) if not self._is_own_volume(path):
+            case app.AppVolume(hostPath=str(path)) if not (self._is_own_volume(path) or self._is_moved_volume(part)):
                 yield "hostPath", f"{_ADMIN}, unless it names a persistent volume of this Docker app"
             case app.AppVolume() if part.persistent and self._root_inside:
                 yield "persistent", "needs a user other than root" if self._may_choose_user() else _CONFINE
@@ -221,6 +222,11 @@ class _Review:
         volumes = self._spec.volumes if isinstance(self._spec, app.App) and self._in_docker else ()
         names = [(volume.containerPath,) for volume in volumes if volume.persistent]
         return stays_in_sandbox(host_path) and PurePosixPath(host_path).parts[:1] in names
+
+    def _is_moved_volume(self, mount: app.AppVolume) -> bool:
+        """Whether a mount only gives a whole persistent volume another name in the sandbox, which is a link."""
+        is_name = "/" not in mount.containerPath and mount.containerPath not in (".", "..")
+        return is_name and mount.mode == "RW" and mount.hostPath in defined_sizes(self._spec)
 
     def _is_secret(self, mount: pod.VolumeMount) -> bool:
         volumes = self._spec.volumes if isinstance(self._spec, pod.Pod) else ()

@@ -26,6 +26,7 @@ from mesosctl.marathon_model import (
     walk,
 )
 from mesosctl.marathon_model.group import find_spec
+from mesosctl.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import DeploymentRemoved, MarathonEffects
@@ -99,14 +100,20 @@ def _action(before: RunSpec | None, after: RunSpec, stale: Callable[[RunSpec], b
     return "ScaleApplication" if before.instances != after.instances else None
 
 
-def reverted(root: Group, deployment: Deployment) -> Group:
-    """The tree without the changes of a deployment. Groups that it created are removed if nothing else is in them."""
+def reverted(root: Group, deployment: Deployment, existing: Callable[[RunSpec], VolumeSizes]) -> Group:
+    """The tree without the changes of a deployment. Groups that it created are removed if nothing else is in them.
+
+    Volumes that it has enlarged or added stay. `existing` gives those of an app's instances.
+    """
     before = run_specs(deployment.original)
     for group in walk(deployment.original):
         if find_group(deployment.target, group.id) is None and find_group(root, group.id) is None:
             root = put(root, Group(group.id, dependencies=group.dependencies, version=group.version))
     for app_id in deployment.affected:
-        root = put(root, before[app_id]) if app_id in before else remove(root, app_id)
+        earlier, present = before.get(app_id), find_spec(root, app_id)
+        if earlier and present and present.resident:
+            earlier = with_kept_volumes(earlier, present, existing(present))
+        root = put(root, earlier) if earlier else remove(root, app_id)
     known = {group.id for group in walk(deployment.original)}
     made = [group.id for group in walk(deployment.target) if group.id not in known]
     for group_id in reversed(made):

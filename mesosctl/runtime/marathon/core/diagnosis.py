@@ -27,7 +27,7 @@ from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, obstacle
+from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, no_room, obstacle
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
 
@@ -88,7 +88,8 @@ class Diagnoser:
         active = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.RUNNING]
         counts = self._counts(app, active)
         failing = self._failing(app, active)
-        waiting = self._waiting(app, active, counts, connected)
+        waiting = self._without_room(active, turn) if connected else None
+        waiting = waiting or self._waiting(app, active, counts, connected)
         unhealthy = self._unhealthy(active)
         absent = list(filter(self._agents.is_absent, active))
 
@@ -187,6 +188,8 @@ class Diagnoser:
         if leaving and not pending:
             noun = "instance" if leaving == 1 else "instances"
             return _NextStep(WaitsFor.SHUTDOWN, f"waiting for {leaving} {noun} to stop")
+        if any(self._launcher.resizer.is_lacking(instance) for instance in instances if instance.task):
+            return _NextStep(WaitsFor.LAUNCH, "reserving more resources")
         return _NextStep(WaitsFor.LAUNCH, "waiting for instances to start")
 
     def _counts(self, app: RunSpec, active: Sequence[Instance]) -> InstanceCounts:
@@ -270,6 +273,30 @@ class Diagnoser:
             shortages=blocked.shortages,
         )
         return _Unplaced(blocked, details)
+
+    def _without_room(self, active: Sequence[Instance], turn: AppTurn | None) -> _Unplaced | None:
+        """The resident instances that cannot start or be replaced, because their reservations cannot grow."""
+        resizer = self._launcher.resizer
+        began = seconds(turn.deployment.version) if turn else 0.0
+        blocked: list[tuple[Instance, Obstacle]] = []
+        for instance in filter(resizer.is_lacking, active):
+            is_due = turn is not None and not turn.waits_for and instance.condition is Condition.RUNNING
+            if (known := resizer.obstacle(instance)) and (is_due or instance.task is None):
+                blocked.append((instance, known))
+            elif is_due and instance.agent and resizer.seconds_waited(instance) >= OFFER_SECONDS:
+                blocked.append((instance, no_room(instance.agent.host)))
+        if not blocked:
+            return None
+        first, cause = blocked[0]
+        hosts = _hosts([instance for instance, _ in blocked])
+        details = WaitingInstances(
+            instances=len(blocked),
+            seconds=self._seconds_since(max(began, first.since)),
+            agents=len(hosts),
+            hosts=hosts,
+            shortages=cause.shortages,
+        )
+        return _Unplaced(cause, details)
 
     def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         if not declined:

@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.core.health_checks import HealthChecks, Readiness
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes, with_volumes
 from mesosctl.runtime.marathon.core.resident_containers import with_running_hostname
 from mesosctl.runtime.marathon.core.structs import (
     MAX_MESSAGE_CHARACTERS,
@@ -28,6 +29,7 @@ from mesosctl.runtime.marathon.core.structs import (
     Instance,
     InstanceTask,
     Relocation,
+    VolumeState,
     origin,
 )
 from mesosctl.runtime.marathon.core.task_info import kill_policy
@@ -150,6 +152,7 @@ class InstanceLifecycle:
             self._announce_state(instance, status)
             self._note_forced_end(instance, task, status)
         instance = with_running_hostname(_with_status(instance, task_id, condition, status, self._clock.now()))
+        instance = _with_volume_states(instance, status)
         condition = _condition_of_all(instance)
         if status.state is TaskState.TASK_GONE_BY_OPERATOR and instance.reservation:
             self._remove(_replace(instance, reservation=None), condition, acknowledge)  # gone with its agent
@@ -208,6 +211,7 @@ class InstanceLifecycle:
         """Give a suspended instance a new task, after the present one if that is still ending."""
         instance = _replace(instance, goal=Goal.RUNNING)
         if instance.task is None:
+            instance = with_volumes(instance, recorded_volumes(instance))  # while its old definition tells their sizes
             instance = _replace(instance, app=app, condition=Condition.SCHEDULED, since=self._clock.now())
         self._instances.put(instance)
         self._launcher.enqueue(app)
@@ -560,6 +564,22 @@ def _with_status(instance: Instance, task_id: str, condition: Condition, status:
                 task = _replace(task, started_at=status.timestamp or now)
         tasks.append(task)
     return _replace(instance, task=tasks[0], others=tuple(tasks[1:]))
+
+
+def _with_volume_states(instance: Instance, status: TaskStatus) -> Instance:
+    """The instance with what a status says about the volumes that were added to it."""
+    if instance.reservation is None:
+        return instance
+    has_failed_to_launch = status.reason is TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED
+    volumes = []
+    for volume in instance.reservation.volumes:
+        state = volume.state
+        if status.state is TaskState.TASK_RUNNING:
+            state = VolumeState.USED
+        elif state is VolumeState.UNUSED and has_failed_to_launch and volume.id in (status.message or ""):
+            state = VolumeState.UNUSABLE  # Mesos has no field for the volume that is at fault
+        volumes.append(_replace(volume, state=state))
+    return with_volumes(instance, volumes)
 
 
 def _move_after_task(instance: Instance) -> Relocation | None:

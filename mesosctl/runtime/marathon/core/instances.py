@@ -89,6 +89,9 @@ class Instances:
         """Whether an instance needs this reservation."""
         return reservation_id in self._of_reservation or reservation_id in self._of_spare
 
+    def with_reservation(self, reservation_id: str) -> Instance | None:
+        return self._all.get(self._of_reservation.get(reservation_id, ""))
+
     def with_spare(self, reservation_id: str) -> Instance | None:
         return self._all.get(self._of_spare.get(reservation_id, ""))
 
@@ -141,6 +144,10 @@ class Instances:
             if not quiet:
                 self._effects.publish(events.stamped(events.instance_changed(instance), self._clock.now()))
             self._changed(instance.app_id)
+
+    def announce(self, app_id: str) -> None:
+        """Have an app reconciled after news that is not stored."""
+        self._changed(app_id)
 
     def note(self, instance: Instance) -> None:
         """Index an instance that is about to be `put`. A changed one keeps its place among the others."""

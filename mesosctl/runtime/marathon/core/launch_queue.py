@@ -33,6 +33,7 @@ from mesosctl.runtime.marathon.core.offer_resources import (
 )
 from mesosctl.runtime.marathon.core.pod_info import executor_info, task_group
 from mesosctl.runtime.marathon.core.resident_containers import has_lasting_hostname, hostname_at_launch, named
+from mesosctl.runtime.marathon.core.resizing import Resizer
 from mesosctl.runtime.marathon.core.revives import Revives
 from mesosctl.runtime.marathon.core.secrets import SecretStore, SecretValues, UnavailableSecretError
 from mesosctl.runtime.marathon.core.set_aside import DefinitionReviews, Faults, checked_launch_size
@@ -121,6 +122,7 @@ class Launcher:
         self._matcher = Matcher(options, random)
         self.jobs = JobRunner(options, clock, effects, random, self._matcher, secrets, self._want_offers)
         self.faults = Faults(clock)
+        self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)
         self._reviews = DefinitionReviews()
         self._backoff = LaunchDelays()
         self._attempts = LaunchAttempts()
@@ -178,7 +180,7 @@ class Launcher:
         self._revives.reset()
         for app_id in self._instances.waiting():
             self.enqueue(self._next_app(app_id))
-        if self._unneeded or self._instances.stranded or self._instances.needing_site:
+        if self._seeks_reservations():
             self._want_offers()
         self.jobs.connected()
 
@@ -195,6 +197,7 @@ class Launcher:
         """The app was removed."""
         self._backoff.reset(app_id)
         self._reviews.forget(app_id)
+        self.resizer.forget(app_id)
         self.faults.forget(app_id)
 
     def set_aside_reason(self, app: RunSpec) -> str | None:
@@ -310,11 +313,14 @@ class Launcher:
 
     def _suppress_if_idle(self) -> None:
         """No instance is waiting. Ask for no more offers, unless reservations or jobs need them."""
-        seeks_reservations = self._unneeded or self._instances.stranded or self._instances.needing_site
-        if not (seeks_reservations or self.jobs.wants_offers or self._suppressed):
+        if not (self._seeks_reservations() or self.jobs.wants_offers or self._suppressed):
             self._suppressed = True
             self._revives.cancel()
             self._effects.suppress()
+
+    def _seeks_reservations(self) -> bool:
+        instances = self._instances
+        return bool(self._unneeded or instances.stranded or instances.needing_site or self.resizer.wants_offers)
 
     def _decline(self, offers: Sequence[Offer]) -> None:
         """An agent under maintenance is refused only until its window closes."""
@@ -329,12 +335,13 @@ class Launcher:
         self._first += 1
         remaining = RemainingOffer.of(offer, self._framework_id)
         self._confirm_spares(remaining)
+        remaining, resizing = self.resizer.use(remaining, self._framework_id, _OPERATIONS_PER_OFFER)
         turns = deque(self._instances.waiting())
         turns.rotate(-self._first % len(turns) if turns else 0)
         return _OfferUse(
             remaining=remaining,
             turns=turns,
-            operations=list(self._release_unneeded(remaining)),
+            operations=[*resizing, *self._release_unneeded(remaining)],
             site_turns=deque(self._instances.needing_site),
         )
 
@@ -496,7 +503,7 @@ class Launcher:
     def _reserve(self, id: str, app: RunSpec, match: Match) -> tuple[Reservation, Match, list[Offer.Operation]]:
         """Reserve everything that an instance takes."""
         principal = self._options.principal or ""
-        reservation = new_reservation(app, id, self._random)
+        reservation = new_reservation(app, id, match.volumes, self._random)
 
         def reserved(resources: Iterable[Resource]) -> list[Resource]:
             return reserve(resources, reservation.id, self._framework_id, self._options.role, principal)

@@ -34,6 +34,7 @@ from mesosctl.marathon_model import (
 from mesosctl.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
+from mesosctl.marathon_model.volume_changes import VolumeSizes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
@@ -64,6 +65,7 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
+from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
 from mesosctl.runtime.marathon.core.routes import RouteTable
 from mesosctl.runtime.marathon.core.secrets import SecretStore
@@ -233,6 +235,9 @@ class Marathon:
         instances = self._instances
         return instances.of_task(task_id) or instances.get(task_id) or instances.of_next_task(task_id)
 
+    def volume_sizes(self, app: RunSpec) -> VolumeSizes:
+        return existing_sizes(self._instances.of_app(app.id))
+
     def health(self, instance: Instance) -> tuple[HealthResult | None, ...]:
         """The latest result of each of the app's checks; None before the first."""
         return self._health.shown(instance)
@@ -344,7 +349,10 @@ class Marathon:
             self._queue.run()
             return None
         return self._update(
-            lambda root: reverted(root, deployment), force=True, returned=set(deployment.affected), by=by
+            lambda root: reverted(root, deployment, self.volume_sizes),
+            force=True,
+            returned=set(deployment.affected),
+            by=by,
         )
 
     def kill(
@@ -428,7 +436,9 @@ class Marathon:
         version = version or next_version(self._clock.now(), self._version)
         new = assign_service_ports(old, new, self._options.local_port_min, self._options.local_port_max)
         target = versioned(old, new, version, restart=restart, returned=returned)
-        if violations := [*validate_group(target, old), *reservation_violations(old, target, self._options)]:
+        violations = validate_group(target, old, self.volume_sizes)
+        violations += reservation_violations(old, target, self._options)
+        if violations:
             raise ValidationError(*violations)
         chosen = {app_id: tuple(ids) for app_id, ids in (kills or {}).items()}
         deployment = plan(self._uuid(), old, target, version, self._stale, chosen)
@@ -550,6 +560,8 @@ class Marathon:
             if app is None and not instances:
                 return
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, 0, remove=True)
+        if desired.app.resident:
+            desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
         result = reconcile(desired, instances, HealthView(self._health.healthy, self._ready, self._health.heard))
         batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
         launches = min(result.launch, self._room_in_queue(app_id))
@@ -558,11 +570,18 @@ class Marathon:
                 self._lifecycle.stop(instance)
             else:
                 self._lifecycle.suspend(instance)
-        self._add_instances(desired.app, min(launches, batch))
+        self._add_instances(desired, min(launches, batch))
         if max(len(result.kill), launches) > batch:
             self._queue.add(app_id)
         if result.done:
             self._deployments.done(app_id)
+
+    def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
+        """Whether an instance that is to be replaced waits for a larger reservation."""
+        resizer, present = self._launcher.resizer, config_version(desired.app)
+        resizer.review(desired.app.id, is_deploying=bool(self.deploying(desired.app.id)))
+        old = (instance for instance in instances if instance.task and config_version(instance.app) != present)
+        return desired.count > 0 and any(resizer.is_lacking(instance) for instance in old)
 
     def _room_in_queue(self, app_id: str) -> int:
         """How many more instances may wait. A stored app that is over the limits gets its others as these launch."""
@@ -570,13 +589,15 @@ class Marathon:
         room = min(limits.of(INSTANCES) - waiting, limits.of(TOTAL_INSTANCES) - self._instances.count_without_task())
         return max(0, room, _AT_ONCE - waiting)
 
-    def _add_instances(self, app: RunSpec, count: int) -> None:
+    def _add_instances(self, desired: DesiredState, count: int) -> None:
         """Enqueue more instances: suspended ones first, then new ones."""
         if not count:
             return
-        now = self._clock.now()
+        app, now = desired.app, self._clock.now()
         created = max(now, seconds(self._version))  # versions may run ahead of the clock
         stopped = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.STOPPED]
+        if desired.replace:  # those that it has just stopped, and not others with older data
+            stopped.sort(key=lambda instance: instance.since, reverse=True)
         resumed = sorted(stopped, key=lambda instance: instance.task is not None)[:count]
         for instance in resumed:
             self._lifecycle.run_again(_replace(instance, created=created), app)

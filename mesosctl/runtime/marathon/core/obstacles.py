@@ -8,6 +8,7 @@ from typing import NamedTuple
 from mesosctl.marathon_model import RunSpec, allows
 from mesosctl.marathon_model.answers.diagnosis import ConstraintMatch, Shortage
 from mesosctl.marathon_model.constraints import is_undecided
+from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.runtime.marathon.core.offer_matching import (
     PlacedAgents,
     Reason,
@@ -16,8 +17,8 @@ from mesosctl.runtime.marathon.core.offer_matching import (
     field_value,
     taken_values,
 )
-from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.structs import TaskAgent
+from mesosctl.runtime.protocol.offers import Offer
 
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
@@ -27,6 +28,11 @@ _EXCLUDED = (
     (Reason.SCARCE, "gpus-reserved", "only agents with GPUs are left, which are kept for apps that need one"),
 )
 """Reasons that rule out an agent whatever it has free, with their cause and its words."""
+_RIGHTS = {
+    Offer.Operation.Type.RESERVE: "reserve_resources",
+    Offer.Operation.Type.CREATE: "create_volumes",
+    Offer.Operation.Type.GROW_VOLUME: "resize_volumes",
+}
 
 
 class DeclinedOffer(NamedTuple):
@@ -41,6 +47,7 @@ class Obstacle(NamedTuple):
     shortages: tuple[Shortage, ...] = ()
     held_by_old: bool = False
     """Whether stopping the old instances may remove it."""
+    fix: str = ""
 
 
 def obstacle(app: RunSpec, declined: Sequence[DeclinedOffer], placed: PlacedAgents, roles: Collection[str]) -> Obstacle:
@@ -75,6 +82,22 @@ def _describe_shortages(shortages: Sequence[Shortage], *, is_constrained: bool) 
 def _describe_missing_ports(app: RunSpec) -> str:
     fixed = ", ".join(str(port) for demand in demands(app) for port in demand.ports if port)
     return f"no agent offers its host ports ({fixed})" if fixed else "no agent has enough free ports"
+
+
+def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] = ()) -> Obstacle:
+    """The obstacle for a reservation that cannot grow by these amounts and ports. Without any, there was no offer."""
+    reasons = [f"it needs another {_amount(short)}, with {short.largest_offer:.10g} free" for short in shortages]
+    reasons += (f"port {port} is not on offer" if port else "no port is free" for port in dict.fromkeys(ports))
+    message = f"no room on {host}, which has its volume: {'; '.join(reasons) or 'that agent is full, drained or down'}"
+    fix = f"request less, or make room on {host}; see: mesosctl nodes"
+    if ports and not shortages:
+        fix = "choose another host port, or let the agent choose (0)"
+    return Obstacle("no-room", message, shortages=tuple(shortages), fix=fix)
+
+
+def refused_operation(host: str, operation: Offer.Operation.Type) -> Obstacle:
+    fix = f"the masters' access control lists must allow {_RIGHTS[operation]} for Marathon's principal and role"
+    return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
 
 
 def may_be_freed(blocked: Obstacle, app: RunSpec, old: Sequence[RunSpec]) -> bool:

@@ -13,12 +13,13 @@ from random import Random
 from typing import NamedTuple
 
 from mesosctl.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
+from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
     find_volumes,
-    persistent_volumes,
     reserved_resources,
+    size_of,
 )
 from mesosctl.runtime.marathon.core.structs import Reservation, TaskAgent
 from mesosctl.runtime.marathon.options import Options
@@ -152,7 +153,7 @@ class Matcher:
         resources = remaining.reserved.get(reservation.id, ())
         volumes = find_volumes(resources, reservation)
         reasons = set()
-        if volumes is None or not resources:
+        if volumes is None or not resources or not _are_as_defined(app, reservation, volumes):
             reasons.add(Reason.RESERVATION)
         if self.maintenance_left(remaining.offer, now):
             reasons.add(Reason.MAINTENANCE)
@@ -206,6 +207,12 @@ class Matcher:
         """Whether the agent has GPUs that should be kept for apps that need some."""
         behaviour = app.labels.get("GPU_SCHEDULING_BEHAVIOR", self._options.gpu_policy)
         return behaviour == "restricted" and not app.gpus and pool.has("gpus")
+
+
+def _are_as_defined(spec: RunSpec, reservation: Reservation, volumes: Sequence[Resource]) -> bool:
+    """Whether none of the definition's volumes has yet to be created or enlarged."""
+    sizes = {record.path: size_of(volume) for record, volume in zip(reservation.volumes, volumes, strict=True)}
+    return all(sizes.get(name, 0) >= volume.size for name, volume in persistent_volumes(spec))
 
 
 def demands(spec: RunSpec) -> tuple[Demand, ...]:

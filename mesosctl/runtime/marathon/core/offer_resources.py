@@ -20,16 +20,15 @@ from typing import NamedTuple
 import msgspec
 
 from mesosctl.marathon_model import (
-    Constraint,
     Group,
     PersistentVolume,
-    Pod,
     RunSpec,
     Violation,
     allows,
     reservation_violation,
     run_specs,
 )
+from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.runtime.marathon.core.structs import Reservation, VolumeRecord, safe_id
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import Label, Labels
@@ -75,6 +74,15 @@ class ResourcePool:
         made._parts = list(self._parts)
         return made
 
+    def resources(self) -> tuple[Resource, ...]:
+        """All that is left."""
+        return tuple(
+            _replace(part.resource, scalar=Value.Scalar(part.left / 1000))
+            if isinstance(part.left, int)
+            else _replace(part.resource, ranges=_ranges(part.left))
+            for part in self._parts
+        )
+
     def any(self, roles: Collection[str]) -> bool:
         """Whether there is anything that these roles may use."""
         return any(part.role in roles for part in self._parts)
@@ -104,24 +112,35 @@ class ResourcePool:
                 return tuple(taken)
         return None
 
-    def disk(self, volume: PersistentVolume, roles: Collection[str]) -> Resource | None:
+    def disk(self, volume: PersistentVolume, roles: Collection[str], root: str = "") -> Resource | None:
         """Take the disk for a persistent volume, from a single resource; a mount disk is taken whole.
 
-        None if there is none, in which case nothing is taken.
+        With `root`, only from the disk in that directory. None if there is none, in which case nothing is taken.
         """
         least = volume.size * 1000
-        for index in self._of("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
+        for index in self._disks(volume, roles, root):
             part = self._parts[index]
             assert isinstance(part.left, int)
             use = part.left if volume.type == "mount" else least
             most = volume.maxSize * 1000 if volume.maxSize is not None else use
-            if least <= use <= min(part.left, most) and _path_fits(part.resource, volume.constraints):
+            if least <= use <= min(part.left, most):
                 left = part._replace(left=part.left - use)
                 self._parts = [
                     remainder for remainder in (*self._parts[:index], left, *self._parts[index + 1 :]) if remainder.left
                 ]
                 return _replace(part.resource, scalar=Value.Scalar(use / 1000))
         return None
+
+    def largest_disk(self, volume: PersistentVolume, roles: Collection[str], root: str) -> float:
+        """The most space that `disk` could find for a volume."""
+        sizes = (self._parts[index].left for index in self._disks(volume, roles, root))
+        return max((size for size in sizes if isinstance(size, int)), default=0) / 1000
+
+    def _disks(self, volume: PersistentVolume, roles: Collection[str], root: str) -> Iterator[int]:
+        for index in self._of("disk" if volume.type == "root" else f"disk:{volume.type}", roles):
+            path = disk_root(self._parts[index].resource)
+            if root in ("", path) and all(allows(constraint, path, ()) for constraint in volume.constraints):
+                yield index
 
     def ports(
         self, asked: Iterable[int], roles: Collection[str], random: Random
@@ -163,12 +182,15 @@ def _kind(resource: Resource) -> str:
     return f"{resource.name}:{source.type.value.lower()}" if source else resource.name
 
 
-def _path_fits(resource: Resource, constraints: Iterable[Constraint]) -> bool:
-    """Whether a separate disk satisfies a volume's constraints, which are `path` LIKE or UNLIKE a pattern."""
-    source = resource.disk.source if resource.disk else None
+def disk_root(disk: Resource) -> str:
+    """The directory of a separate disk; "" for the root disk."""
+    source = disk.disk.source if disk.disk else None
     at = (source.path or source.mount) if source else None
-    root = (at.root if at else None) or ""
-    return all(allows(constraint, root, ()) for constraint in constraints)
+    return (at.root if at else None) or ""
+
+
+def size_of(disk: Resource) -> int:
+    return int(disk.scalar.value) if disk.scalar else 0
 
 
 def _reserved_to(resource: Resource) -> str:
@@ -212,13 +234,6 @@ def _random_ports(free: Ranges, count: int, random: Random) -> list[int]:
 # Reservations and persistent volumes.
 
 
-def persistent_volumes(spec: RunSpec) -> tuple[tuple[str, PersistentVolume], ...]:
-    """Each persistent volume with its path: in an app's container, or in a pod's sandbox, where it is the name."""
-    if isinstance(spec, Pod):
-        return tuple((volume.name, volume.persistent) for volume in spec.volumes if volume.persistent)
-    return tuple((volume.containerPath, volume.persistent) for volume in spec.volumes if volume.persistent)
-
-
 def reservation_violations(old: Group, new: Group, options: Options) -> Iterator[Violation]:
     """New resident apps that this Marathon cannot run: reserving needs a role, and destroying volumes a principal."""
     if options.role != UNRESERVED and options.principal is not None:
@@ -239,12 +254,17 @@ def reserved_resources(offer: Offer, framework_id: str) -> dict[str, tuple[Resou
     return by_reservation
 
 
-def new_reservation(spec: RunSpec, task_id: str, random: Random) -> Reservation:
-    """The reservation for an instance whose first task has this id."""
+def new_reservation(spec: RunSpec, task_id: str, disks: Sequence[Resource], random: Random) -> Reservation:
+    """The reservation for an instance whose first task has this id, with its volumes on these disks."""
     name = safe_id(spec.id)
     volumes = (
-        VolumeRecord(path, f"{name}#{path}#{uuid.UUID(int=random.getrandbits(128), version=4)}")
-        for path, _ in persistent_volumes(spec)
+        VolumeRecord(
+            path,
+            f"{name}#{path}#{uuid.UUID(int=random.getrandbits(128), version=4)}",
+            size=size_of(disk),
+            root=disk_root(disk),
+        )
+        for (path, _), disk in zip(persistent_volumes(spec), disks, strict=True)
     )
     return Reservation(task_id, tuple(volumes))
 
@@ -266,9 +286,13 @@ def volume_on(disk: Resource, record: VolumeRecord, principal: str) -> Resource:
     return _replace(disk, disk=info)
 
 
+def volumes_by_id(resources: Iterable[Resource]) -> dict[str, Resource]:
+    return {id: resource for resource in resources if (id := _persistence(resource))}
+
+
 def find_volumes(resources: Iterable[Resource], reservation: Reservation) -> list[Resource] | None:
     """The reservation's volumes among these resources, in its order; None if one is missing."""
-    by_id = {id: resource for resource in resources if (id := _persistence(resource))}
+    by_id = volumes_by_id(resources)
     if any(record.id not in by_id for record in reservation.volumes):
         return None
     return [by_id[record.id] for record in reservation.volumes]

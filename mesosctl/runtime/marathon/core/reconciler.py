@@ -37,6 +37,8 @@ class DesiredState(msgspec.Struct, frozen=True):
     """Kill nothing, even if there are too many: under a new leader, a deployment starts from what it had reached."""
     remove: bool = False
     """Remove the app, and release what is reserved for it."""
+    lacks_room: bool = False
+    """A reservation is still too small for `app`, so no running instance is replaced yet."""
 
 
 class ReconcileResult(NamedTuple):
@@ -117,6 +119,8 @@ def _replace(
     surplus_new = len(new) - desired.count
     if excess > 0:
         kill += select(desired.app, serving, excess, desired.kills, view.healthy)
+    if desired.lacks_room:
+        kill = [instance for instance in kill if instance.condition is not Condition.RUNNING]
     if surplus_new > 0:
         kill += select(desired.app, new, surplus_new, desired.kills, view.healthy)
     there = sum(i.condition is not Condition.SCHEDULED for i in old) + len(new) + len(leaving)

@@ -25,8 +25,17 @@ from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
+from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes, with_volumes
 from mesosctl.runtime.marathon.core.resident_containers import has_lasting_hostname
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Hold, Instance, Relocation, ReservationSite
+from mesosctl.runtime.marathon.core.structs import (
+    Condition,
+    Goal,
+    Hold,
+    Instance,
+    Relocation,
+    ReservationSite,
+    VolumeState,
+)
 from mesosctl.runtime.protocol.errors import Refusal
 
 _replace = msgspec.structs.replace
@@ -86,7 +95,8 @@ class ResidentInstances:
             awaits_first_start=_awaits_first_start(instance),
             launch_error=_launch_error(instance),
             held_for=instance.hold.reason if instance.hold else "",
-            site=_site_view(instance.site),
+            resizing=self._launcher.resizer.is_unfinished(instance),
+            site=_site_view(with_volumes(instance, recorded_volumes(instance)).site),
             move=_stage(instance),
             spare=_site_view(instance.spare),
             keeps_hostname=has_lasting_hostname(instance.app) and instance.hostname is not None,
@@ -175,6 +185,8 @@ class ResidentInstances:
         _require_unused_since(instance, incarnation)
         if stage is not MoveStage.RESERVED or spare is None or spare.agent.id != agent_id:
             raise ResidentConflict(instance, f"has no spare volumes on the agent {agent_id}")
+        if site and not _volume_names(site) <= _volume_names(spare):
+            raise ResidentConflict(instance, "has got another volume since its move began")
         self._put_released(_replace(_swapped(instance), move=Relocation(switched_at=incarnation), crashes=None))
 
     def finish(self, instance: Instance) -> None:
@@ -264,6 +276,10 @@ def _can_return(instance: Instance) -> bool:
     return _awaits_first_start(instance) and instance.task is None
 
 
+def _volume_names(site: ReservationSite) -> set[str]:
+    return {volume.path for volume in site.reservation.volumes}
+
+
 def _swapped(instance: Instance) -> Instance:
     assert instance.spare
     return _replace(instance, agent=instance.spare.agent, reservation=instance.spare.reservation, spare=instance.site)
@@ -272,5 +288,8 @@ def _swapped(instance: Instance) -> Instance:
 def _site_view(site: ReservationSite | None) -> VolumeSite | None:
     if site is None or not site.reservation.confirmed:
         return None
-    volumes = tuple(SiteVolume(volume.path, volume.id) for volume in site.reservation.volumes)
+    volumes = tuple(
+        SiteVolume(volume.path, volume.id, 0 if volume.state is VolumeState.UNUSABLE else volume.size)
+        for volume in site.reservation.volumes
+    )
     return VolumeSite(site.agent.host, site.agent.id, volumes)

@@ -14,9 +14,9 @@ from typing import NamedTuple
 from mesosctl.limits import ServerLimits
 from mesosctl.marathon_model import RunSpec, config_version, with_instances
 from mesosctl.marathon_model.validation_limits import definition_size, excess, overlong_volumes
+from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.patterns import PatternError, check_pattern
 from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.marathon.core.offer_resources import persistent_volumes
 from mesosctl.runtime.marathon.core.secrets import SecretValues, launch_bytes
 
 log = logging.getLogger(__name__)

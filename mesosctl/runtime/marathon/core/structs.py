@@ -121,12 +121,26 @@ class InstanceTask(msgspec.Struct, frozen=True, gc=False):
         return tuple(address.ip_address for info in infos for address in info.ip_addresses if address.ip_address)
 
 
-class VolumeRecord(msgspec.Struct, frozen=True):
+class VolumeState(StrEnum):
+    USED = "used"
+    """It may hold data. If it is missing, its instance waits."""
+    UNUSED = "unused"
+    """Added, and no task has started on it. If it is missing, it is created again."""
+    UNUSABLE = "unusable"
+    """Added, but its agent could not create it. A rollback leaves it out."""
+
+
+class VolumeRecord(msgspec.Struct, frozen=True, omit_defaults=True):
     """A persistent volume."""
 
     path: str
     """Path in the container; for a pod, the volume's name."""
     id: str
+    size: int = 0
+    """In MB. Releases before 0.5 recorded neither this nor `root`."""
+    root: str = ""
+    """The directory of its `path` or `mount` disk."""
+    state: VolumeState = VolumeState.USED
 
 
 class Reservation(msgspec.Struct, frozen=True):

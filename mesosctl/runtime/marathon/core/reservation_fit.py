@@ -1,0 +1,162 @@
+"""Compares an instance's reservation with a definition: what is missing, and what is left over.
+
+A reservation consists of what the instance's tasks use, and of an idle part, which only an offer shows.
+"""
+
+from __future__ import annotations
+
+import uuid
+from collections.abc import Iterable, Sequence
+from random import Random
+
+from msgspec.structs import replace
+
+from mesosctl.marathon_model import PersistentVolume, Pod, RunSpec
+from mesosctl.marathon_model.answers.diagnosis import Shortage
+from mesosctl.marathon_model.volume_changes import VolumeSizes, defined_sizes, persistent_volumes
+from mesosctl.runtime.marathon.core.offer_matching import Demand, demands
+from mesosctl.runtime.marathon.core.offer_resources import ResourcePool, disk_root, size_of, volumes_by_id
+from mesosctl.runtime.marathon.core.structs import Goal, Instance, VolumeRecord, VolumeState, safe_id
+from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.runtime.resources.roles import UNRESERVED
+
+_FREE = (UNRESERVED,)
+_ADDED_VOLUMES = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")
+"""The namespace of the UUIDs of added volumes."""
+
+
+class ReservationFit:
+    """`idle` is the idle part, and `free` has the agent's unreserved resources."""
+
+    def __init__(
+        self,
+        instance: Instance,
+        spec: RunSpec,
+        idle: Iterable[Resource],
+        free: ResourcePool,
+        role: str,
+        random: Random,
+    ) -> None:
+        self._own = (role,)
+        self._random = random
+        self.surplus = ResourcePool(idle, reserved=True)
+        self.free = free.copy()
+        """What is left after `to_reserve`."""
+        self.to_reserve: list[Resource] = []
+        self.disks: dict[str, Resource] = {}
+        """Idle disk space that is to enlarge or to become a volume, by its name."""
+        self.shortages: list[Shortage] = []
+        self.missing_ports: list[int] = []
+        """0 stands for any."""
+
+        existing = {volume.path: volume for volume in recorded_volumes(instance)}
+        for name, volume in persistent_volumes(spec):
+            self._find_disk(name, volume, existing.get(name))
+        needed, used = demands(spec), _in_use(instance)
+        for name in ("cpus", "mem", "disk", "gpus"):
+            self._find_scalar(name, _total(needed, name) - _total(used, name))
+        held = {port for task in instance.tasks if not task.condition.terminal for port in task.host_ports}
+        self._find_ports([port for demand in needed for port in demand.ports if port is not None], held)
+
+    @property
+    def is_short(self) -> bool:
+        """Whether the agent has no room for the definition."""
+        return bool(self.shortages or self.missing_ports)
+
+    def _find_disk(self, name: str, volume: PersistentVolume, existing: VolumeRecord | None) -> None:
+        size, root = (volume.size - existing.size, existing.root) if existing else (volume.size, "")
+        if size <= 0:
+            return
+        if volume.type == "root":
+            if idle := self._find_scalar("disk", size):
+                self.disks[name] = idle[0]
+        elif disk := self.surplus.disk(replace(volume, size=size), self._own, root):
+            self.disks[name] = disk
+        elif disk := self.free.disk(replace(volume, size=size), _FREE, root):
+            self.to_reserve.append(disk)
+        else:
+            self.shortages.append(Shortage("disk", size, self.free.largest_disk(volume, _FREE, root)))
+
+    def _find_scalar(self, name: str, amount: float) -> Sequence[Resource]:
+        """Returns the part that is already reserved."""
+        if amount <= 0:
+            return ()
+        reserved = min(amount, self.surplus.total(name, self._own))
+        missing = round(amount - reserved, 3)
+        if (taken := self.free.scalar(name, missing, _FREE)) is None:
+            self.shortages.append(Shortage(name, missing, self.free.total(name, _FREE)))
+        self.to_reserve += taken or ()
+        return self.surplus.scalar(name, reserved, self._own) or ()
+
+    def _find_ports(self, needed: Sequence[int], held: set[int]) -> None:
+        fixed = set(needed) - {0}
+        arbitrary = needed.count(0) - len(held - fixed)
+        for port in (*sorted(fixed - held), *[0] * arbitrary):
+            if self.surplus.ports([port], self._own, self._random):
+                continue
+            if taken := self.free.ports([port], _FREE, self._random):
+                self.to_reserve += taken[1]
+            else:
+                self.missing_ports.append(port)
+
+
+def _in_use(instance: Instance) -> Sequence[Demand]:
+    if instance.task is None:
+        return ()
+    if not isinstance(instance.app, Pod):
+        return demands(instance.app)
+    executor, *containers = demands(instance.app)
+    pairs = zip(containers, instance.tasks, strict=True)
+    return (executor, *(demand for demand, task in pairs if not task.condition.terminal))
+
+
+def _total(parts: Iterable[Demand], name: str) -> float:
+    return float(sum(round(getattr(part, name), 3) for part in parts))
+
+
+# The records of volumes.
+
+
+def recorded_volumes(instance: Instance) -> tuple[VolumeRecord, ...]:
+    """The instance's volumes. One without a recorded size has that of the definition which it last ran."""
+    sizes = defined_sizes(instance.app)
+    volumes = instance.reservation.volumes if instance.reservation else ()
+    return tuple(volume if volume.size else replace(volume, size=sizes.get(volume.path, 0)) for volume in volumes)
+
+
+def existing_sizes(instances: Iterable[Instance]) -> VolumeSizes:
+    sizes: dict[str, int] = {}
+    for instance in instances:
+        for volume in recorded_volumes(instance):
+            if instance.goal is not Goal.DECOMMISSIONED and volume.state is not VolumeState.UNUSABLE:
+                sizes[volume.path] = max(volume.size, sizes.get(volume.path, 0))
+    return sizes
+
+
+def added_volume(instance: Instance, name: str) -> VolumeRecord:
+    """The record of a volume that a reservation gets later. Every leader computes the same id, so none creates it
+    twice."""
+    assert instance.reservation
+    unique = uuid.uuid5(_ADDED_VOLUMES, f"{instance.reservation.id}#{name}")
+    return VolumeRecord(name, f"{safe_id(instance.app_id)}#{name}#{unique}", state=VolumeState.UNUSED)
+
+
+def offered_volumes(instance: Instance, spec: RunSpec, idle: Iterable[Resource]) -> tuple[VolumeRecord, ...] | None:
+    """The volumes of a stopped instance as an offer shows them; None if it lacks one that may hold data."""
+    offered, defined = volumes_by_id(idle), defined_sizes(spec)
+    records = {volume.path: volume for volume in recorded_volumes(instance)}
+    records |= {name: added_volume(instance, name) for name in defined if name not in records}
+    volumes = []
+    for record in records.values():
+        resource, is_used = offered.get(record.id), record.state is VolumeState.USED
+        if resource is None and is_used:
+            return None
+        if resource and (is_used or record.path in defined):
+            volumes.append(replace(record, size=size_of(resource), root=disk_root(resource)))
+    return tuple(volumes)
+
+
+def with_volumes(instance: Instance, volumes: Iterable[VolumeRecord]) -> Instance:
+    if instance.reservation is None:
+        return instance
+    return replace(instance, reservation=replace(instance.reservation, volumes=tuple(volumes)))

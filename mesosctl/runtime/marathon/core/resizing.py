@@ -1,0 +1,277 @@
+"""Resizes the reservations of resident instances when their definition changes.
+
+    the old task runs   RESERVE what is missing, under the reservation's labels. Nothing stops until all have room.
+    it has ended        GROW_VOLUME and CREATE, on the reserved disk space. The next offer launches the new task.
+    the new task works  UNRESERVE what is left over, once a rollback is no longer likely to need it.
+
+Each step follows from an offer and the definition, and counts as done only when a later offer shows its result. So no
+progress is stored: a new leader continues, and an operation that was lost with a master is repeated. DESTROY is never
+sent from here. Apache Mesos does not let the call that grows a volume use it, hence one step for each offer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from enum import Enum, auto
+from random import Random
+
+from mesosctl.marathon_model import Pod, RunSpec
+from mesosctl.marathon_model.volume_changes import defined_sizes
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.obstacles import Obstacle, no_room, refused_operation
+from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer, demands
+from mesosctl.runtime.marathon.core.offer_resources import (
+    ResourcePool,
+    reserve,
+    reserve_operations,
+    volume_on,
+    volumes_by_id,
+)
+from mesosctl.runtime.marathon.core.reservation_fit import (
+    ReservationFit,
+    added_volume,
+    offered_volumes,
+    recorded_volumes,
+    with_volumes,
+)
+from mesosctl.runtime.marathon.core.set_aside import Faults
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.runtime.protocol.resources import Resource
+
+KEEP_SECONDS = 60.0
+"""How long a surplus outlasts its deployment, whose client may still find fault with the release."""
+_ATTEMPTS = 3
+"""An operation that has to be sent this often is being refused. Mesos does not say so."""
+_Operation = Offer.Operation
+
+
+class _Stage(Enum):
+    LACKING = auto()
+    """No offer has shown yet that the reservation suffices."""
+    SUFFICIENT = auto()
+    EXACT = auto()
+
+
+@dataclass
+class _Resize:
+    """What offers have shown about one reservation. It holds as long as the `situation` stays the same."""
+
+    situation: object
+    since: float
+    stage: _Stage
+    obstacle: Obstacle | None = None
+    operation: Offer.Operation.Type | None = None
+    attempts: int = 0
+
+
+class Resizer:
+    """`definition` gives what an instance should run next."""
+
+    def __init__(
+        self,
+        options: Options,
+        clock: Clock,
+        instances: Instances,
+        definition: Callable[[Instance], RunSpec],
+        random: Random,
+        faults: Faults,
+        want_offers: Callable[[], None],
+    ) -> None:
+        self._options = options
+        self._clock = clock
+        self._instances = instances
+        self._definition = definition
+        self._random = random
+        self._faults = faults
+        self._want_offers = want_offers
+        self._resizes: dict[str, _Resize] = {}
+        """By instance."""
+        self._deployed_at: dict[str, float | None] = {}
+        """When each resident app's last deployment ended, or this Marathon began to lead. None during one."""
+
+    @property
+    def wants_offers(self) -> bool:
+        self._resizes = {id: resize for id, resize in self._resizes.items() if self._instances.get(id)}
+        return any(resize.stage is not _Stage.EXACT for resize in self._resizes.values())
+
+    def review(self, app_id: str, *, is_deploying: bool) -> None:
+        """Ask for the offers that a resident app needs, after any change of it or of its instances."""
+        instances = [instance for instance in self._instances.of_app(app_id) if _is_resizable(instance)]
+        for instance in instances:
+            known = self._resizes.get(instance.id)
+            if (known or self._differs(instance)) and self._resize(instance) is not known:
+                self._want_offers()
+        if is_deploying:
+            self._deployed_at[app_id] = None
+        elif self._deployed_at.get(app_id) is None:
+            self._deployed_at[app_id] = self._clock.monotonic()
+            if any(instance.id in self._resizes for instance in instances):
+                self._want_offers()
+                self._clock.after(KEEP_SECONDS + 1, self._want_offers)
+
+    def forget(self, app_id: str) -> None:
+        self._deployed_at.pop(app_id, None)
+
+    def is_lacking(self, instance: Instance) -> bool:
+        """Whether the instance could not yet start with its next definition."""
+        resize = self._resizes.get(instance.id)
+        return resize is not None and resize.stage is _Stage.LACKING
+
+    def is_unfinished(self, instance: Instance) -> bool:
+        """Whether the instance's next start needs a Marathon that can resize."""
+        sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
+        defined = defined_sizes(self._definition(instance)) if sizes else {}
+        return self.is_lacking(instance) or any(size > sizes.get(name, 0) for name, size in defined.items())
+
+    def obstacle(self, instance: Instance) -> Obstacle | None:
+        """Why the instance's reservation cannot grow, if an offer has shown that."""
+        return self._resizes[instance.id].obstacle if self.is_lacking(instance) else None
+
+    def seconds_waited(self, lacking: Instance) -> float:
+        return self._clock.monotonic() - self._resizes[lacking.id].since
+
+    def use(self, remaining: RemainingOffer, framework_id: str, most: int) -> tuple[RemainingOffer, list[_Operation]]:
+        """Take the next step for the reservations on an offer's agent, until there are `most` operations.
+
+        The rest of the offer leaves out the reservations that no task may be launched on yet.
+        """
+        operations: list[_Operation] = []
+        for instance in self._instances_on(remaining):
+            assert instance.reservation
+            if len(operations) >= most:
+                break
+            with self._faults.contained(instance.app_id, "resize its reservation"):
+                free, steps = self._step(instance, remaining, framework_id)
+                operations += steps
+                if steps or self.is_lacking(instance):
+                    reserved = {id: idle for id, idle in remaining.reserved.items() if id != instance.reservation.id}
+                    remaining = remaining._replace(pool=free, reserved=reserved)
+        return remaining, operations
+
+    def _instances_on(self, remaining: RemainingOffer) -> list[Instance]:
+        """Those with idle resources in the offer, and those on its agent that are being resized."""
+        offered = filter(None, map(self._instances.with_reservation, remaining.reserved))
+        instances = {instance.id: instance for instance in offered}
+        for id, resize in self._resizes.items():
+            instance = None if resize.stage is _Stage.EXACT else self._instances.get(id)
+            if instance and instance.agent and instance.agent.id == remaining.agent.id:
+                instances[id] = instance
+        return list(filter(_is_resizable, instances.values()))
+
+    def _step(
+        self, instance: Instance, remaining: RemainingOffer, framework_id: str
+    ) -> tuple[ResourcePool, list[_Operation]]:
+        """The operations for one reservation, after the unreserved resources that they leave."""
+        assert instance.reservation
+        reservation_id = instance.reservation.id
+        idle = remaining.reserved.get(reservation_id, ())
+        observed = self._observed(instance, idle)
+        if observed is None:
+            return remaining.pool, []
+        fit = self._fit(observed, idle, remaining.pool)
+        needs_volumes = bool(fit.disks) and observed.task is None
+        is_lacking = fit.is_short or bool(fit.to_reserve) or needs_volumes
+        surplus = fit.surplus.resources()
+        if not (is_lacking or surplus or observed.id in self._resizes):
+            return remaining.pool, []
+
+        resize = self._resize(observed)
+        if not is_lacking:
+            self._reach(observed, resize, _Stage.SUFFICIENT if surplus else _Stage.EXACT)
+            unreserve = _Operation(type=_Operation.Type.UNRESERVE, unreserve=_Operation.Unreserve(surplus))
+            return remaining.pool, [unreserve] if surplus and self._has_proven_itself(observed) else []
+        self._reach(observed, resize, _Stage.LACKING)
+        if fit.is_short:  # nothing is reserved in part
+            resize.obstacle = no_room(remaining.agent.host, fit.shortages, fit.missing_ports)
+            return remaining.pool, []
+        if fit.to_reserve:
+            options = self._options
+            reserved = reserve(fit.to_reserve, reservation_id, framework_id, options.role, options.principal or "")
+            operations = reserve_operations(reserved, ())
+        else:
+            operations = self._volume_operations(observed, fit, idle)
+        self._count_attempt(resize, operations[0], remaining.agent.host)
+        return fit.free, operations
+
+    def _observed(self, instance: Instance, idle: Sequence[Resource]) -> Instance | None:
+        """The instance with the volumes that an offer shows. None if the offer is no reason to act."""
+        if instance.task:
+            # The offer of what a task has freed may arrive before the news of its end. That is no surplus.
+            has_ended = any(volume.id in volumes_by_id(idle) for volume in recorded_volumes(instance))
+            may_have_ended_in_part = isinstance(instance.app, Pod) and instance.id not in self._resizes
+            return None if has_ended or may_have_ended_in_part else instance
+        if instance.suspended and self._deployed_at.get(instance.app_id) is None:
+            return None  # volumes never shrink again, so these wait until the release has succeeded
+        if instance.move and instance.hold:
+            return None  # its volumes are being copied
+        volumes = offered_volumes(instance, self._definition(instance), idle)
+        if volumes is None:
+            return None
+        observed = with_volumes(instance, volumes)
+        if observed != instance:
+            self._instances.put(observed, quiet=True)
+        return observed
+
+    def _volume_operations(self, instance: Instance, fit: ReservationFit, idle: Sequence[Resource]) -> list[_Operation]:
+        offered = volumes_by_id(idle)
+        existing = {volume.path: offered[volume.id] for volume in recorded_volumes(instance)}
+        operations = []
+        for name, disk in fit.disks.items():
+            if name in existing:
+                grow = _Operation.GrowVolume(volume=existing[name], addition=disk)
+                operations.append(_Operation(type=_Operation.Type.GROW_VOLUME, grow_volume=grow))
+            else:
+                volume = volume_on(disk, added_volume(instance, name), self._options.principal or "")
+                operations.append(_Operation(type=_Operation.Type.CREATE, create=_Operation.Create((volume,))))
+        return operations
+
+    def _count_attempt(self, resize: _Resize, operation: _Operation, host: str) -> None:
+        assert operation.type
+        resize.attempts = resize.attempts + 1 if operation.type is resize.operation else 1
+        resize.operation = operation.type
+        resize.obstacle = refused_operation(host, operation.type) if resize.attempts >= _ATTEMPTS else None
+
+    def _reach(self, instance: Instance, resize: _Resize, stage: _Stage) -> None:
+        if stage is not resize.stage:
+            resize.stage = stage
+            self._instances.announce(instance.app_id)
+
+    def _has_proven_itself(self, instance: Instance) -> bool:
+        deployed_at = self._deployed_at.get(instance.app_id)
+        if deployed_at is None or self._clock.monotonic() - deployed_at < KEEP_SECONDS:
+            return False
+        if instance.task is None:
+            return instance.suspended
+        return instance.condition is Condition.RUNNING and self._instances.age(instance.task) >= KEEP_SECONDS
+
+    def _resize(self, instance: Instance) -> _Resize:
+        """What is known about the instance's reservation in its present situation."""
+        assert instance.reservation
+        task_id = instance.task.id if instance.task else None
+        situation = (instance.reservation.id, task_id, _needs(self._definition(instance)))
+        resize = self._resizes.get(instance.id)
+        if resize is None or resize.situation != situation:
+            needs_more = self._fit(instance, (), ResourcePool(())).is_short
+            stage = _Stage.LACKING if needs_more else _Stage.SUFFICIENT
+            resize = self._resizes[instance.id] = _Resize(situation, self._clock.monotonic(), stage)
+        return resize
+
+    def _differs(self, instance: Instance) -> bool:
+        spec = self._definition(instance)
+        return spec is not instance.app and _needs(spec) != _needs(instance.app)
+
+    def _fit(self, instance: Instance, idle: Sequence[Resource], free: ResourcePool) -> ReservationFit:
+        return ReservationFit(instance, self._definition(instance), idle, free, self._options.role, self._random)
+
+
+def _is_resizable(instance: Instance) -> bool:
+    return instance.site is not None and instance.goal is not Goal.DECOMMISSIONED
+
+
+def _needs(spec: RunSpec) -> object:
+    """Everything that a reservation is made for, to compare."""
+    return demands(spec), defined_sizes(spec)
