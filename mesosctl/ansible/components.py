@@ -11,8 +11,9 @@ from pathlib import Path
 
 from mesosctl import tasks
 from mesosctl.ansible import agent_logins
-from mesosctl.distribution import bundled, tarball
+from mesosctl.distribution import tarball
 from mesosctl.engine import audit, lock, rolling, upload
+from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.gather import gather
 from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.errors import MesosctlError, RefusedError
@@ -22,19 +23,19 @@ from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, learned, origins
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.operations import key_files as keys
-from mesosctl.operations import package_removals, refusals, secret_key_file
-from mesosctl.operations.workflow import refuse
+from mesosctl.operations import completion, package_removals
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems.accepted import Accepted
 from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
-from mesosctl.tasks import settle
+from mesosctl.tasks import safety_checks, settle
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
-from mesosctl.tasks.marathon.secret_keys import are_used as uses_secret_keys
 from mesosctl.tasks.proxy import tools as proxy
 from mesosctl.tasks.safety_checks import identity
+from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
 LOCK_SECONDS = 1800
@@ -91,9 +92,9 @@ class HostComponents:
         accepted: Collection[str] = (),
     ) -> None:
         """`read` reads the cluster's settings, `run_id` is that of the whole playbook, `accepted` has the ids of the
-        identity checks that the operator overrides. Raises MesosctlError if the settings are not valid, or the cluster
+        refusals that the operator overrides. Raises MesosctlError if the settings are not valid, or the cluster
         has no such host."""
-        self._accepted = accepted
+        self._accepted = Accepted(accepted)
         self._read = read
         self._cluster = read()
         self._run_id = run_id or f"ansible-{secrets.token_hex(3)}"
@@ -136,17 +137,13 @@ class HostComponents:
     def _apply(self, names: Sequence[str], *, write: bool, diff: bool, step_timeout: int, part: Part) -> Done:
         if write:
             lock.refuse_if_locked(self._cluster)  # its locks on the hosts would be taken over
-        facts = self._facts(names)
-        refusals.refuse(identity.refusals(self._cluster, {self._host.name: facts}, self._accepted))
-        if write:
-            self._claim_name()
-        self._settle(facts, write=write)
-        cluster = self._with_next_tls_phase(self._prepared(names, facts, write=write), names, facts)
+        facts = gather(self._cluster, self._host, self._execute)
+        self._complete(facts)
+        facts = self._check(names, facts, write=write)
+        cluster = self._with_next_tls_phase(self._for_run(names, facts, write=write), names, facts)
         cluster = agent_logins.as_found(cluster, self._host, facts)
-        refuse(cluster, {self._host.name: facts})
-        resources = part.of(
-            [resource for name in names for resource in tasks.module_of(name).resources(cluster, self._host, facts)]
-        )
+        declared = [item for name in names for item in tasks.module_of(name).resources(cluster, self._host, facts)]
+        resources = part.of(package_removals.permitted(declared, facts))
         if write:
             self._upload(resources, facts)
         program = HostProgram(
@@ -164,56 +161,52 @@ class HostComponents:
         notes = (*self._notes, *(proxy.warnings(cluster) if "proxy" in names else ()), *reader.notes)
         return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
 
-    def _claim_name(self) -> None:
-        was_unnamed = self._cluster.origins.is_unnamed
-        if note := naming.claim(self._cluster):
-            self._notes.append(note)
-        if was_unnamed:
-            self._cluster = self._read()  # another host's process may have been the one to name it
+    def _survey(self, facts: Facts) -> SurveyedRun:
+        return SurveyedRun(cluster=self._cluster, hosts=[self._host], facts={self._host.name: facts})
 
-    def _settle(self, facts: Facts, *, write: bool) -> None:
+    def _complete(self, facts: Facts) -> None:
         """A role sees only one host, so what the others have told comes from the control machine's copy."""
-        with _alone(self._cluster):
-            cluster = learned.applied(self._cluster, learned.read(ClusterState(self._cluster.state_dir)))
-            self._cluster = settle.settled(cluster, {self._host.name: facts})
-            if write:
-                settle.remember(self._cluster)
-        self._notes += origins.notes(self._cluster.origins.left_out)
+        cluster = learned.applied(self._cluster, learned.read(ClusterState(self._cluster.state_dir)))
+        self._cluster = completion.completed(cluster, {self._host.name: facts})
 
-    def _facts(self, names: Sequence[str]) -> Facts:
-        """The host's facts, with the packages that an installation would remove."""
-        facts = gather(self._cluster, self._host, self._execute, occupants=True)
-        software = [tasks.module_of(name) for name in names if name in package_removals.SOFTWARE.components]
-        resources = [item for module in software for item in module.resources(self._cluster, self._host, facts)]
-        return replace(facts, packages=package_removals.foresee(self._host, resources, self._execute))
+    def _check(self, names: Sequence[str], facts: Facts, *, write: bool) -> Facts:
+        """Raise RefusedError as the runner would. Returns the facts with the extras that the checks needed.
 
-    def _prepared(self, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
-        """The cluster with its keys and the files to install, which are created first if they are missing.
+        A role cannot know which roles follow it. It makes the checks of all stages, so that a playbook is refused
+        before its first change.
+        """
+        cluster, host = self._cluster, self._host
+        refuse(identity.refusals(cluster, {host.name: facts}, self._accepted))
+        if write:
+            with _alone(cluster):
+                tarball.ensure(cluster)
+        software = package_removals.SOFTWARE
+        installed = replace(software, components=tuple(name for name in names if name in software.components))
+        facts = package_removals.with_packages(cluster, host, facts, self._execute, installed)
+        facts = with_occupants(cluster, host, facts, self._execute)
+        refuse(safety_checks.judge(safety_checks.of_bootstrap(), self._survey(facts)), self._accepted)
+        return facts
+
+    def _for_run(self, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
+        """Return the cluster with its name, its keys and the files to install, which are created if they are missing.
 
         Ansible handles several hosts in separate processes: one creates them while the others wait.
         """
-        cluster = self._cluster
-        with _alone(cluster):
-            if write and cluster.vault and vault.read(ClusterState(cluster.state_dir)) != cluster.vault:
-                cluster = self._cluster = self._read()  # another process may have made its passwords
-                refuse(cluster, {self._host.name: facts})
-                is_first = not ClusterState(cluster.state_dir).secrets.exists()
-                vault.keep(cluster)
-                self._notes += [about_secrets(cluster)] if is_first else []
-            if "ssh_keys" in names:
-                if write:
-                    cluster = replace(cluster, keys=keys.ensure(cluster))
-                cluster = replace(cluster, keys=keys.shared(cluster, {self._host.name: facts}, store=write))
-            if "marathon" in names:
-                create = uses_secret_keys(cluster) and self._host.has(Role.MARATHON)
-                cluster = secret_key_file.completed(cluster, {self._host.name: facts}, store=write, create=create)
-            if "mesos_package" in names:
-                cluster = bundled.ensure(cluster, {self._host.name: facts})
+        if write and (note := naming.claim(self._cluster)):
+            self._notes.append(note)
+        if write and self._cluster.origins.is_unnamed:
+            self._cluster = self._read()  # another process may have been the one to name it
+        with _alone(self._cluster):
+            state = ClusterState(self._cluster.state_dir)
+            if write and self._cluster.vault and vault.read(state) != self._cluster.vault:
+                self._cluster = self._read()  # another process may have made its passwords
+                self._notes += [] if state.secrets.exists() else [about_secrets(self._cluster)]
+                vault.keep(self._cluster)
+            self._complete(facts)  # with what other processes have learned meanwhile
+            self._notes += origins.notes(self._cluster.origins.left_out)
             if write:
-                tarball.ensure(cluster)
-            if write and "zookeeper_package" in names:
-                tarball.ensure_pinned(cluster, {self._host.name: facts})
-        return cluster
+                settle.remember(self._cluster)
+            return completion.for_run(self._survey(facts), names, store=write)
 
     def _with_next_tls_phase(self, cluster: Cluster, names: Sequence[str], facts: Facts) -> Cluster:
         """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""

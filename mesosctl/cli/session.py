@@ -26,6 +26,7 @@ from mesosctl.operations.base import Operation, P, Plan, R
 from mesosctl.operations.context import Context
 from mesosctl.operations.events import Events
 from mesosctl.operations.workflow import IMAGES, PARTS
+from mesosctl.problems.accepted import Accepted
 from mesosctl.report import Report, ReportListener, Status
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES
@@ -106,7 +107,7 @@ class Session(Events):
         if not dry_run and not self._is_named:
             self._is_named = True
             name_cluster(self.cluster.name, self.cluster.path)
-        context = replace(self.context, diff=diffs, accepted=accepted)
+        context = replace(self.context, diff=diffs, accepted=Accepted(accepted))
         done = runner.perform(operation, context, dry_run=dry_run, yes=yes, show=show_plan)
         if diff and done.outcome:
             self.show_changes(Plan(steps=done.plan.steps, report=done.outcome.report), diffs=True)

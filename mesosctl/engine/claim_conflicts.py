@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from mesosctl.engine.host_program import Execute
 from mesosctl.engine.scripts import answer_to, script
-from mesosctl.facts import Facts, network
+from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.model import Cluster, Host
@@ -36,25 +36,14 @@ class PortHolder(NamedTuple):
 
 def with_occupants(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
     """The facts of a host, with what is in the way of `bootstrap`. Raises TransportError."""
-    facts = _with_networks(cluster, host, facts, execute)
     return inspected(places.of(cluster, host, facts), host.name, facts, execute)
-
-
-def _with_networks(cluster: Cluster, host: Host, facts: Facts, execute: Execute) -> Facts:
-    """An engine that is about to start takes a network for its bridge, so the host's routes and peers matter."""
-    variables = network.variables(cluster, host)
-    if facts.docker_engine.running or not variables["bridged"]:
-        return facts
-    program = without_comments(script("facts/network.sh", variables | {"new_bridge": "1", "deep": "1"}))
-    answer = answer_to(['note() { tell "$@"; }\n', program], host.name, execute, PrintedValues)
-    return replace(facts, network=network.read(answer))
 
 
 def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Facts:
     """The facts of a host, with what is in these places."""
     calls = [f"{shlex.join(call)}\n" for call in _calls(claims, facts)]
     if not calls:
-        return facts
+        return replace(facts, occupants=())
     managed = " ".join(directory.path for directory in claims.directories)
     functions = without_comments(script("facts/claim_conflicts.sh", {"managed": managed}))
     answer = answer_to([functions, "open_state\n", *calls], host, execute, PrintedValues)
@@ -71,8 +60,8 @@ def inspected(claims: Claims, host: str, facts: Facts, execute: Execute) -> Fact
         *_files(claims, installed, answer),
         *_directories(claims, answer),
     )
-    ownership = replace(facts.ownership, own_ports=facts.ownership.own_ports | own_ports, occupants=occupants)
-    return replace(facts, ownership=ownership)
+    ownership = replace(facts.ownership, own_ports=facts.ownership.own_ports | own_ports)
+    return replace(facts, ownership=ownership, occupants=occupants)
 
 
 def _calls(claims: Claims, facts: Facts) -> Iterator[tuple[str, ...]]:

@@ -34,6 +34,7 @@ from mesosctl.facts import (
     zookeeper,
 )
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.extras import Extra, without
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import Lock, assemble, unindented, without_comments
 from mesosctl.resources.reader import Awaited, unheard
@@ -58,15 +59,13 @@ def gather(
     *,
     lock: Lock | None = None,
     deep: bool = False,
-    occupants: bool = False,
     awaited: Awaited = unheard,
 ) -> Facts:
     """The facts of a host.
 
-    With a `lock` the host's lock is taken first, because a run that changes the host follows. `deep` adds what only the
-    preflight check needs (memory, disk, open ports, versions, and the results of `deep_facts`). `occupants`, which
-    `deep` includes, adds what the safety checks need to know about the places that `bootstrap` would take. Raises
-    TransportError if the host is locked, or if its answer is incomplete. For `awaited` see `ResultReader`.
+    With a `lock` the host's lock is taken first, because a run that changes the host follows. Of the extras, `deep`
+    gathers `PREFLIGHT` and `OCCUPANTS`. Raises TransportError if the host is locked, or if its answer is incomplete.
+    For `awaited` see `ResultReader`.
     """
     nonce = secrets.token_hex(8)
     reader = FactsReader(nonce, awaited)
@@ -75,7 +74,9 @@ def gather(
         raise why_not_locked(host.name, reader.locked, reader.first("cause"), reader.first("held_by"))
     if not reader.complete:
         raise lost(host.name)
-    return with_occupants(cluster, host, reader.facts(), execute) if deep or occupants else reader.facts()
+    if deep:
+        return with_occupants(cluster, host, without(reader.facts(), Extra.PACKAGES), execute)
+    return without(reader.facts(), *Extra)
 
 
 def _program(cluster: Cluster, host: Host, *, nonce: str, lock: Lock | None, deep: bool) -> str:

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 
 from mesosctl.engine.run import Run
+from mesosctl.facts.extras import Extra
 from mesosctl.model import Host
 from mesosctl.report import Status
 from mesosctl.resources.program import assemble
@@ -27,7 +28,7 @@ def waves(run: Run, hosts: Sequence[Host], resources: Mapping[str, Sequence[Reso
     waiting: list[Host] = []
     kinds: set[object] = set()
     for host in hosts:
-        if _packages(resources[host.name]) and (facts := run.facts.get(host.name)):
+        if _packages(resources[host.name]) and (facts := run.facts.get(host.name)) and Extra.PACKAGES.is_in(facts):
             # Debian's packages declare which libraries they work with, so only a known upgrade is worth the wait.
             is_at_risk = facts.packages.upgraded or (facts.family == "redhat" and facts.packages.unforeseen)
             kind = (facts.os_id, facts.os_version, facts.packages.upgraded, facts.packages.unforeseen)

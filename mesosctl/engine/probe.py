@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import Kind, answer_to
 from mesosctl.facts.answer import PrintedValues
@@ -29,15 +28,3 @@ def ask(
 def ask_one(run: Run, host: Host, body: str, answer_of: Callable[[str], Kind], *, timeout: float) -> Kind:
     """The answer of one host; `answer_of` makes an empty one for a nonce. Raises TransportError."""
     return answer_to([body], host.name, partial(run.connection(host).run, timeout=timeout), answer_of)
-
-
-def gather_occupants(run: Run) -> None:
-    """Add the occupants to the facts of a run's hosts."""
-
-    def work(host: Host) -> None:
-        def execute(program: str, on_line: Callable[[str], None]) -> None:
-            run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
-
-        run.facts[host.name] = with_occupants(run.cluster, host, run.facts[host.name], execute)
-
-    run.on_hosts("facts", run.alive, work, told=False)

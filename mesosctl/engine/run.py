@@ -18,12 +18,13 @@ from types import TracebackType
 from mesosctl.engine import upload
 from mesosctl.engine.failure_causes import failure_of
 from mesosctl.engine.gather import gather
-from mesosctl.engine.host_program import HostProgram
+from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.engine.lock import ClusterLock, release_program
 from mesosctl.engine.lock_holder import Holder, LockedError, locked_out
 from mesosctl.engine.scripts import answer_to
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.extras import Extra
 from mesosctl.frozen import frozen
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
@@ -149,6 +150,17 @@ class Run:
             in_order = {host.name: holders[host.name] for host in self.hosts if host.name in holders}
             raise locked_out(in_order, self._lock.on_host.control_machine)
 
+    def gather_extra(self, extra: Extra, add: Callable[[Cluster, Host, Facts, Execute], Facts]) -> None:
+        """Add an extra to the facts of the hosts that lack it. The survey keeps it for the runs that follow."""
+
+        def work(host: Host) -> None:
+            self.facts[host.name] = add(self.cluster, host, self.facts[host.name], partial(self._execute, host))
+            if self._survey and host.name in self._survey.facts:
+                self._survey.facts[host.name] = self.facts[host.name]
+
+        lacking = [host for host in self.alive if not extra.is_in(self.facts[host.name])]
+        self.on_hosts(FACTS_STAGE, lacking, work, told=False)
+
     def _is_surveyed(self, host: Host) -> bool:
         """Whether the survey has the host's facts, and its lock if this run needs that."""
         is_known = self._survey is not None and host.name in self._survey.facts
@@ -182,7 +194,7 @@ class Run:
         listener = self._listener if told else Silent()
         self._tell(lambda: listener.stage_started(stage, [host.name for host in hosts]))
 
-        def guarded(host: Host) -> None:
+        def attempt(host: Host) -> None:
             started = time.monotonic()
             self._tell(lambda: listener.host_started(host.name, stage))
             failure = None
@@ -197,7 +209,7 @@ class Run:
             self._tell(lambda: listener.host_finished(host.name, stage, failure))
 
         with ThreadPoolExecutor(min(self.options.parallel, len(hosts)), thread_name_prefix="host") as pool:
-            futures = {pool.submit(guarded, host) for host in hosts}
+            futures = {pool.submit(attempt, host) for host in hosts}
             try:
                 for future in as_completed(futures):
                     future.result()
@@ -258,10 +270,13 @@ class Run:
         return program.run(partial(self._execute, host))
 
     def facts_of(self, hosts: Sequence[Host]) -> dict[str, Facts]:
-        """The facts of other hosts than those of this run; hosts that cannot be reached are missing."""
-        surveyed = self._survey.report.hosts if self._survey else {}
+        """The present facts of any hosts; those that cannot be reached are missing.
+
+        The survey answers only for hosts outside this run, which may have changed its own.
+        """
+        surveyed = self._survey.report.hosts.keys() - self.report.hosts if self._survey else set()
         known = self._survey.facts if self._survey else {}
-        gathered = {host.name: known[host.name] for host in hosts if host.name in known}
+        gathered = {host.name: known[host.name] for host in hosts if host.name in surveyed and host.name in known}
 
         def work(host: Host) -> None:
             with suppress(TransportError):

@@ -8,7 +8,7 @@ from mesosctl.facts import Facts
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource
-from mesosctl.tasks import Stage
+from mesosctl.tasks import Effect, Stage
 
 ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]
 
@@ -19,3 +19,4 @@ class Step:
 
     stage: Stage
     resources: ResourcesOf
+    effect: Effect = Effect.INSTALL

@@ -11,7 +11,7 @@ from mesosctl.facts.firewall import FirewallFacts
 from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.facts.network import NetworkFacts
-from mesosctl.facts.ownership import OwnershipFacts
+from mesosctl.facts.ownership import Occupant, OwnershipFacts
 from mesosctl.facts.proxy import ProxyFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.ssh import SshFacts
@@ -54,7 +54,7 @@ class Mount:
 
 @frozen(kw_only=True)
 class Facts:
-    """The facts of one host."""
+    """The facts of one host. Those in `extras` are gathered only on demand."""
 
     os_id: str
     """ID of os-release: debian, ubuntu, rocky…"""
@@ -158,6 +158,8 @@ class Facts:
     firewall: FirewallFacts = field(default_factory=FirewallFacts)
     network: NetworkFacts = field(default_factory=NetworkFacts)
     ownership: OwnershipFacts = field(default_factory=OwnershipFacts)
+    occupants: tuple[Occupant, ...] = ()
+    """What is in the places that `bootstrap` would take, and is not ours."""
     proxy: ProxyFacts = field(default_factory=ProxyFacts)
     ssh: SshFacts = field(default_factory=SshFacts)
     packages: PackageFacts = field(default_factory=PackageFacts)

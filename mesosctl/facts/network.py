@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
@@ -13,6 +12,8 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+
+_RTF_GATEWAY = 0x2
 
 
 class IpRoute(NamedTuple):
@@ -31,7 +32,7 @@ class LocalNameServer(NamedTuple):
 
 @frozen(kw_only=True)
 class NetworkFacts:
-    """Facts about the addresses and routes of a host. The routes and what follows them are only collected for Docker's
+    """Facts about the addresses and routes of a host. Peers and settings are collected only for Docker's
     bridge: on agents, before the engine starts and in the preflight check."""
 
     addresses: tuple[str, ...] = ()
@@ -106,8 +107,10 @@ def ipv4(text: str) -> IPv4Address | None:
 
 
 def _routes(lines: list[str]) -> Iterator[IpRoute]:
+    """Read `DEVICE DESTINATION MASK FLAGS` of /proc/net/route, whose addresses are in little-endian hexadecimal."""
     for line in lines:
-        device = re.search(r" dev (\S+)", line)
-        with suppress(ValueError):  # default, blackhole, nexthop …
-            network = IPv4Network(line.partition(" ")[0])
-            yield IpRoute(network, device[1] if device else "", bool(device) and " via " not in line)
+        device, destination, mask, flags = line.split()
+        length = int(mask, 16).bit_count()
+        if length and device != "*":  # neither the default route, nor one that only rejects
+            network = IPv4Network((bytes.fromhex(destination)[::-1], length), strict=False)
+            yield IpRoute(network, device, direct=not int(flags, 16) & _RTF_GATEWAY)

@@ -1,19 +1,22 @@
 # Facts about a host's addresses and routes; read by network.py. See host.sh for tell and note.
 # The head of the program sets has_names, own_address, own_name (the same if it is a name) and, for a host with Docker, peer_names.
-# new_bridge is set for a run that may start Docker (engine/claim_conflicts.py).
+# An engine that is about to start takes a network for its bridge, so all addresses and peers of the host matter.
+new_bridge=$bridged
+case $told in *"$n docker_pid "[0-9]*) new_bridge= ;; esac
 # shellcheck disable=SC2086 # lists of words
 set -- ${SSH_CONNECTION:-}
-if [ "$deep" != 1 ] && [ "${3:-}" = "$own_address" ]; then
+if [ "$deep" != 1 ] && [ -z "$new_bridge" ] && [ "${3:-}" = "$own_address" ]; then
 	note address "$3"
 else
 	ip -o address show 2>/dev/null | while read -r _ _ _ _address _; do tell address "${_address%/*}"; done
 fi
 [ -z "$own_name" ] || tell resolved "$own_name $(timeout 5 getent ahosts "$own_name" | sed -n 's/ *STREAM.*//p' | tr '\n' ' ')"
-if [ -n "${new_bridge-}" ] || [ "$bridged$deep" = 11 ]; then
-	ip -4 route show 2>/dev/null | {
-		_count=0
-		while [ $((_count += 1)) -le 2000 ] && read -r _line; do tell route "$_line"; done
-	}
+# Unlike `ip route`, this costs no process, and works before iproute2 is installed.
+_count=0
+[ ! -r /proc/net/route ] || while [ $((_count += 1)) -le 2000 ] && read -r _name _address _ _flags _ _ _ _mask _; do
+	[ $_count = 1 ] || note route "$_name $_address $_mask $_flags"
+done </proc/net/route
+if [ -n "$new_bridge" ] || [ "$bridged$deep" = 11 ]; then
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
 if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then
@@ -22,7 +25,7 @@ if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /
 		grep -qs '/mesos-names\.service$' "/proc/${_pid%%,*}/cgroup" || tell name_server "$_local $_users"
 	done
 fi
-if [ -n "${new_bridge-}" ]; then
+if [ -n "$new_bridge" ]; then
 	for _file in /etc/resolv.conf /run/systemd/resolve/resolv.conf; do
 		[ ! -f $_file ] || while read -r _key _address _; do [ "$_key" != nameserver ] || note peer "$_address"; done <$_file
 	done

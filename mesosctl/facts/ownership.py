@@ -52,7 +52,7 @@ Occupant = ForeignFile | ForeignDirectory | ForeignListener
 
 @frozen(kw_only=True)
 class OwnershipFacts:
-    """What on a host is mesosctl's, and what is in its way."""
+    """What on a host is mesosctl's."""
 
     paths: frozenset[str] = frozenset()
     """The files and directories in the host's manifest."""
@@ -60,7 +60,6 @@ class OwnershipFacts:
     """The declared ports on which services of mesosctl listen."""
     busy_ports: frozenset[int] = frozenset()
     """The other declared ports that are in use."""
-    occupants: tuple[Occupant, ...] = ()
 
 
 def read(answer: PrintedValues) -> OwnershipFacts:

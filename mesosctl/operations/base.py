@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from typing import Any, Generic, TypeVar
 
 from mesosctl.engine.step import Step
@@ -12,9 +12,22 @@ from mesosctl.model import Cluster, Host
 from mesosctl.operations.context import Context
 from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
+from mesosctl.tasks import Effect
 
 Precondition = Callable[[Context], None]
-"""Raises MesosctlError if the surveyed cluster is not fit for an operation."""
+"""Raises MesosctlError if the surveyed cluster is in no state to plan an operation."""
+
+
+@dataclass(frozen=True, slots=True)
+class PlannedRun:
+    """Steps that the selected hosts of a context will take."""
+
+    context: Context
+    steps: Sequence[Step]
+    revert: bool = False
+
+    def check(self) -> None:
+        self.context.check(self.steps, revert=self.revert)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -27,7 +40,12 @@ class Plan:
     """What the operator has to confirm; "" if the operation needs no confirmation."""
     answer: str = ""
     """A word that the operator has to type instead of yes."""
+    changes: Sequence[PlannedRun] = ()
+    """What it will write to hosts. The runner checks all of it before the first change."""
+    changes_this_machine: bool = False
+    """Whether there is something to do even if no host has to change."""
     steps: Sequence[Step] = ()
+    """Those of the first change, in the order in which they run, if the operator is to see a dry run of them."""
     report: Report | None = None
     """The dry run of the steps, if one was made."""
 
@@ -84,7 +102,7 @@ class Operation(ABC, Generic[P, R]):
     """Whether the operator may accept that this machine lacks the current secrets of a secured cluster. Its
     command must have `--accept`."""
     accepts_with = "bootstrap"
-    """The command whose `--accept` lets it take something away from apps."""
+    """The command whose `--accept` overrides its refusals; "" if there is none."""
     accepts: Sequence[str] = ()
     """The ids of refusals that do not concern it."""
 
@@ -103,9 +121,17 @@ class Operation(ABC, Generic[P, R]):
     def plan(self, context: Context) -> P:
         """Find out what has to be done, and change nothing. Raises RefusedError if it must not be done."""
 
+    def check(self, plan: P, context: Context) -> None:
+        """Raise RefusedError for dangers that only this operation has. The runner adds the checks of its stages."""
+
+    def preview(self, plan: P, context: Context) -> P:
+        """Return the checked plan with its dry run. There is none if nobody would read it: it doubles the time."""
+        return with_dry_run(plan) if context.preview and plan.steps and not plan.report else plan
+
     def impact(self, plan: P, context: Context) -> Impact:
         """By default all apps must keep working, and the steps of the plan apply the inventory."""
-        return Impact(applies=context.cluster, stages={step.stage.name for step in plan.steps})
+        installing = {step.stage.name for step in plan.steps if step.effect is Effect.INSTALL}
+        return Impact(applies=context.cluster, stages=installing)
 
     @abstractmethod
     def apply(self, plan: P, context: Context) -> R:
@@ -114,14 +140,12 @@ class Operation(ABC, Generic[P, R]):
 
 @dataclass(kw_only=True)
 class StepsOperation(Operation[Plan, Outcome]):
-    """Takes the selected hosts through steps in one run. Its plan is a dry run of the same steps."""
+    """Takes the selected hosts through steps in one run."""
 
     action: str
     steps: Sequence[Step]
     question: str = ""
     revert: bool = False
-    guarded: bool = False
-    """Whether the safety checks come first."""
     requires: Sequence[Precondition] = ()
     known_impact: Impact | None = None
     """For steps that do not apply the inventory, although they have the names of its stages."""
@@ -130,23 +154,24 @@ class StepsOperation(Operation[Plan, Outcome]):
         return self.requires
 
     def plan(self, context: Context) -> Plan:
-        return planned(context, self.steps, self.question, revert=self.revert, guarded=self.guarded)
+        return planned(context, self.steps, self.question, revert=self.revert)
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return self.known_impact or super().impact(plan, context)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         mode = Mode(write=True, revert=self.revert, diff=context.diff)
-        return Outcome(report=context.execute(self.steps, mode, guarded=self.guarded, final=True))
+        return Outcome(report=context.execute(self.steps, mode, final=True))
 
 
-def planned(
-    context: Context, steps: Sequence[Step], question: str, *, revert: bool = False, guarded: bool = True
-) -> Plan:
-    """The plan to take the hosts through steps. It has no dry run if nobody would read it: that doubles the time."""
-    in_order = steps[::-1] if revert else steps
-    if not context.preview:
-        return Plan(steps=in_order)
-    report = context.execute(steps, Mode(write=False, revert=revert, diff=context.diff), guarded=guarded)
-    pending = bool(report.count(Status.PENDING)) and not report.interrupted
-    return Plan(pending=pending, question=question, steps=in_order, report=report)
+def planned(context: Context, steps: Sequence[Step], question: str, *, revert: bool = False) -> Plan:
+    """Return the plan to take the selected hosts through steps."""
+    return Plan(question=question, changes=[PlannedRun(context, steps, revert)], steps=steps[::-1] if revert else steps)
+
+
+def with_dry_run(plan: P) -> P:
+    """Return the plan with a dry run of its first change, which shows whether there is anything to do."""
+    change = plan.changes[0]
+    report = change.context.execute(change.steps, Mode(write=False, revert=change.revert, diff=change.context.diff))
+    has_work = plan.changes_this_machine or bool(report.count(Status.PENDING))
+    return replace(plan, pending=has_work and not report.interrupted, report=report)

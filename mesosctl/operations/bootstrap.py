@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import agent_logins, hooks, proxy, workflow
-from mesosctl.operations.base import Operation, Plan, Precondition, planned
+from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.package_removals import SOFTWARE
 from mesosctl.operations.preconditions import data_intact
@@ -35,16 +34,20 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
     may_shrink = True
     shows_left_out = True
 
-    def preconditions(self) -> Sequence[Precondition]:
-        if not self.preflight:
-            return [data_intact]
-        from mesosctl.operations.preflight import new_hosts_are_fit  # scripts start without importing the checks
-
-        return [data_intact, new_hosts_are_fit]
-
     def plan(self, context: Context) -> BootstrapPlan:
+        return BootstrapPlan(**planned(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+
+    def check(self, plan: BootstrapPlan, context: Context) -> None:
+        data_intact(context)
+        if self.preflight:
+            from mesosctl.operations.preflight import new_hosts_are_fit  # scripts start without importing the checks
+
+            new_hosts_are_fit(context)
+        if agent_logins.dropped_agents(context):
+            refuse(agent_logins.cut_off_tasks(context), context.accepted)
+
+    def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
         proxy.warn(context, overrides=context.preview)
-        steps = workflow.steps_for(context.limit)
         if masters := _masters_to_tell(context):
             names = host_list([host.name for host in masters], 60)
             context.events.say(
@@ -52,23 +55,19 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             )
         _warn_of_unknown_names(context)
         if dropped := agent_logins.dropped_agents(context):
-            refuse(agent_logins.cut_off_tasks(context), context.accepted)
             context.events.say(f"The inventory has no agent at {host_list(dropped, 60)}; the masters will refuse it.")
-        may_upgrade = _installs(context) and implicit.is_possible(context)
-        # The masters get the logins before the run makes its safety checks, so a dry run has to make them first.
-        needs_dry_run = context.preview or may_upgrade or bool(masters)
-        plan = planned(replace(context, preview=needs_dry_run), steps, "Make these changes?")
-        dry_run = plan.report if may_upgrade and plan.pending else None
-        if dry_run and (new_version := implicit.planned(context, dry_run, use_canary=self.use_canary)):
-            return BootstrapPlan(**plan.fields(), upgrade=new_version)
-        if plan.report and plan.report.interrupted:
-            return BootstrapPlan(**plan.fields())
+        if not (_installs(context) and implicit.is_possible(context)):
+            return super().preview(plan, context)
+        tried = with_dry_run(plan)
+        assert tried.report
+        if tried.pending and (new_version := implicit.planned(context, tried.report, use_canary=self.use_canary)):
+            return replace(tried, upgrade=new_version)
         # A dry run that nobody asked for is not shown, and does not stand in for the run.
-        return BootstrapPlan(**plan.fields()) if context.preview else BootstrapPlan(steps=steps)
+        return tried if context.preview or tried.report.interrupted else plan
 
     def apply(self, plan: BootstrapPlan, context: Context) -> canary.Upgraded:
         if masters := _masters_to_tell(context):
-            told = context.on(*masters).execute([agent_logins.step(context.cluster)], APPLY, guarded=False, final=True)
+            told = context.on(*masters).execute([agent_logins.step(context.cluster)], APPLY, final=True)
             expect(told, "then run this again")
         selected = (context.facts.get(host.name) for host in context.limit.hosts)
         resumes = context.limit.stages is None and any(facts and facts.upgrading for facts in selected)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -17,14 +17,15 @@ from mesosctl.facts import Facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Keys, learned
-from mesosctl.operations import workflow
+from mesosctl.operations import completion, gate, workflow
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
+from mesosctl.problems.accepted import Accepted
 from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
+from mesosctl.tasks import Effect
 from mesosctl.tasks.safety_checks import identity
-from mesosctl.tasks.settle import settled
 from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
@@ -85,10 +86,11 @@ class Context:
     action: str = ""
     options: Options = field(default_factory=Options)
     events: Events = field(default_factory=Events)
-    accepted: Collection[str] = ()
-    """The ids of the safety checks that the operator overrides."""
+    accepted: Accepted = field(default_factory=Accepted)
     works_without_vault: bool = False
-    """As of the operation."""
+    """See `Operation.works_without_vault`."""
+    makes_ssh_keys: bool = True
+    """False if the operation has chosen the SSH keys to install."""
     preview: bool = False
     """Whether somebody will read the plan before it is applied."""
     diff: bool = False
@@ -110,21 +112,22 @@ class Context:
         if loaded.cluster is None:
             raise InvalidInventory(self.cluster.path, loaded.problems)
         cluster = learned.applied(loaded.cluster, self.cluster.origins.learned)
-        return self.with_cluster(cluster).settled()
+        return self.with_cluster(cluster).completed()
 
-    def settled(self) -> Context:
-        """With what the surveyed hosts add to the inventory; see `mesosctl.tasks.settle`."""
-        cluster, survey = settled(self.cluster, self.facts), self.ledger.survey
+    def completed(self) -> Context:
+        """With what the surveyed hosts add to the inventory; see `completion.completed`."""
+        cluster, survey = completion.completed(self.cluster, self.facts), self.ledger.survey
         if survey and survey.cluster == self.cluster:
             survey.cluster = cluster
         selected = tuple(cluster.host(host.name) for host in self.limit.hosts)
         return replace(self, cluster=cluster, limit=replace(self.limit, hosts=selected))
 
     def with_keys(self, keys: Keys) -> Context:
-        return replace(self, cluster=replace(self.cluster, keys=keys))
+        return replace(self, cluster=replace(self.cluster, keys=keys), makes_ssh_keys=False)
 
     def accepting(self, *ids: str) -> Context:
-        return replace(self, accepted=(*self.accepted, *ids))
+        """The context in which these refusals stop nothing, because they forbid what the operation is for."""
+        return replace(self, accepted=self.accepted.waiving(*ids))
 
     @property
     def is_whole(self) -> bool:
@@ -155,12 +158,13 @@ class Context:
         finally:
             apis.close()
 
-    def survey(self, locked: Sequence[Host], others: Sequence[Host] = (), *, may_shrink: bool = True) -> None:
-        """Gather the facts of hosts, and lock the first of them. Nothing is written to a host that was not surveyed.
+    def survey(self, locked: Sequence[Host], others: Sequence[Host] = ()) -> None:
+        """Survey more hosts in the course of an operation. Nothing is written to a host that was not surveyed."""
+        self.gather(locked, others)
+        self.check_identity()
 
-        Raises RefusedError if another run has a lock, if a host belongs to another cluster, or if this machine is out
-        of date; see `safety_checks.identity`.
-        """
+    def gather(self, locked: Sequence[Host], others: Sequence[Host]) -> None:
+        """Gather the facts of hosts, and lock the first of them. Raises RefusedError if another run has a lock."""
         self.ledger.end_survey()
         hosts = list({host.name: host for host in (*locked, *others)}.values())
         with self.on(*hosts)._watch([], quiet=True) as listener:
@@ -168,13 +172,22 @@ class Context:
             run.gather(unlocked={host.name for host in others} - {host.name for host in locked})
         self.ledger.facts.update(run.facts)
         self.ledger.unreachable.update(run.report.failures)
+
+    def check_identity(self, *, may_shrink: bool = True) -> None:
+        """Raise RefusedError if a surveyed host belongs to another cluster, or if this machine is out of date."""
         refusals = identity.refusals(self.cluster, self.ledger.facts, self.accepted, may_shrink=may_shrink)
         if self.works_without_vault:
             refusals = [replace(refusal, may_be_accepted=True) for refusal in refusals]
         refuse(refusals, self.accepted, command=self.action if self.works_without_vault else "bootstrap")
 
-    def execute(self, steps: Sequence[Step], mode: Mode, *, guarded: bool = True, final: bool = False) -> Report:
-        """Take the selected hosts through the steps; see `workflow.execute`. Returns the report, also after Ctrl-C.
+    def check(self, steps: Sequence[Step], *, revert: bool = False) -> None:
+        """Raise RefusedError if `execute` would refuse these steps now."""
+        if gate.checks_of(steps, revert=revert):
+            with self.run() as run:
+                self._admit(run, steps, Mode(write=False, revert=revert))
+
+    def execute(self, steps: Sequence[Step], mode: Mode, *, final: bool = False) -> Report:
+        """Take the selected hosts through the gate, and then through the steps. Returns the report, also after Ctrl-C.
 
         With `final` the operation is done with these hosts, and their last program releases their locks. That saves a
         round trip, and is the only way if the run removes the key that we log in with.
@@ -182,7 +195,10 @@ class Context:
         stages = [step.stage.name for step in steps]
         with self._run(stages, writes=mode.write, quiet=not mode.write, final=final) as run:
             try:
-                workflow.execute(run, steps, mode, guarded=guarded, accepted=self.accepted, source=self.source)
+                cluster = self._admit(run, steps, mode)
+                if self.source and not mode.revert:
+                    steps = self.source.steps(steps)
+                workflow.execute(run, steps, mode, cluster=cluster)
             except KeyboardInterrupt:
                 run.report.interrupted = True
         self.events.ran(run.report, writes=mode.write)
@@ -215,6 +231,27 @@ class Context:
         edit.write(self.cluster.path, self._named(text))
         self.ledger.declared = edited.cluster
         return edited
+
+    def _admit(self, run: Run, steps: Sequence[Step], mode: Mode) -> Cluster:
+        """Take a run through the gate. Returns the cluster that its steps set up."""
+        installing = [step for step in steps if step.effect is Effect.INSTALL and not mode.revert]
+        components = {name for step in installing for name in step.stage.components}
+        servers: list[Host] = []
+        if components:
+            self._fetch_tarballs(download=mode.write or not self.preview)
+            outside = self.facts.keys() - run.report.hosts
+            servers = [host for host in self.cluster.hosts if host.is_server and host.name in outside]
+        survey = gate.admit(run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source)
+        return completion.for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
+
+    def _fetch_tarballs(self, *, download: bool) -> None:
+        """Bring the inventory's tarballs to this machine. The checks look at which runtime they contain."""
+        if self.source:
+            self.source.provide_tarballs(self.cluster)
+        if download:
+            from mesosctl.distribution import tarball  # also imports everything that downloads
+
+            tarball.ensure(self.cluster)
 
     def _named(self, text: bytes) -> bytes:
         """Without a name, an inventory with other masters would describe another cluster."""

@@ -8,12 +8,10 @@ from dataclasses import dataclass
 from mesosctl import tasks
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
-from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role, TlsPhase
 from mesosctl.operations import ensemble, principal
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Stage
-from mesosctl.tasks.firewall import rules
 from mesosctl.tasks.zookeeper import members, tls
 
 CONFIGURE = "configure"
@@ -26,8 +24,6 @@ class Hook:
     run: Run
     steps: Sequence[Step]
     mode: Mode
-    guarded: bool
-    """Whether the safety checks have passed."""
     has_work_after: bool = False
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster | None:
@@ -41,9 +37,9 @@ class Hook:
 class ZooKeeperMembers(Hook):
     """Servers join and leave one at a time, before any client is configured."""
 
-    def __init__(self, run: Run, steps: Sequence[Step], mode: Mode, guarded: bool) -> None:
-        super().__init__(run, steps, mode, guarded)
-        self._changes = members.changes(run.cluster, run.facts) if guarded and changes_members(run, steps) else ()
+    def __init__(self, run: Run, steps: Sequence[Step], mode: Mode) -> None:
+        super().__init__(run, steps, mode)
+        self._changes = members.changes(run.cluster, run.facts) if changes_members(run, steps) else ()
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
         if stage.name == CONFIGURE and self.mode.write:
@@ -87,34 +83,7 @@ class MarathonPrincipal(Hook):
         return cluster
 
 
-class FirewallsOutsideTheLimit(Hook):
-    """A new host cannot join if the servers whose firewalls have to let it in are not part of the run."""
-
-    def __init__(self, run: Run, steps: Sequence[Step], mode: Mode, guarded: bool) -> None:
-        super().__init__(run, steps, mode, guarded)
-        cluster = run.cluster
-        if not (guarded and rules.is_managed(cluster) and any(step.stage.name == CONFIGURE for step in steps)):
-            return
-        new = [host for host in run.alive if not run.facts[host.name].enabled]
-        servers = {host.name: host for role in (Role.ZOOKEEPER, Role.MASTER) for host in cluster.with_role(role)}
-        outside = [host for name, host in servers.items() if name not in run.report.hosts]
-        facts = run.facts_of(outside) if new and outside else {}
-        closed = [
-            name
-            for name in servers
-            if name in facts
-            and facts[name].firewall.added
-            and any(rules.missing_for(host, cluster, servers[name], facts[name]) for host in new)
-        ]
-        if closed:
-            names = ", ".join(host.name for host in new)
-            raise RefusedError(
-                f"the firewall of {', '.join(closed)} does not admit {names} yet",
-                fix=f"add {','.join(closed)} to --limit, or omit --limit",
-            )
-
-
-HOOKS = (FirewallsOutsideTheLimit, ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
+HOOKS = (ZooKeeperMembers, ZooKeeperTls, MarathonPrincipal)
 """In the order in which they are called."""
 
 

@@ -127,8 +127,8 @@ def locked_out(context: Context) -> frozenset[str]:
 
 def _preview(context: Context, keys: Keys) -> Plan:
     """The keys on this machine may have to change although no host has anything to change."""
-    return replace(planned(replace(context.with_keys(keys), diff=True), STEPS, "", guarded=False), pending=True)
+    return replace(planned(replace(context.with_keys(keys), diff=True), STEPS, ""), changes_this_machine=True)
 
 
 def _install(context: Context, keys: Keys, *, final: bool = False) -> Report:
-    return context.with_keys(keys).execute(STEPS, APPLY, guarded=False, final=final)
+    return context.with_keys(keys).execute(STEPS, APPLY, final=final)

@@ -21,6 +21,8 @@ from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.context import Context
 from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.recovery_steps import run_steps
+from mesosctl.problems import Problem
+from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.configuration import marathon_flags
 from mesosctl.tasks.marathon.service import framework
@@ -74,10 +76,12 @@ class Losses:
                 "agent is back"
             )
 
-    def objection(self, accepted: Collection[str]) -> str:
+    def objection(self, accepted: Accepted) -> str:
         """The part of a refusal that is about volumes; "" if none is at stake, or the operator has accepted it."""
-        lines = [] if LOST_VOLUMES in accepted else [f"  - {line}" for line in self.volume_lines()]
-        return "\n".join([*lines, f"    to do it anyway: --accept {LOST_VOLUMES}"]) if lines else ""
+        lines = list(self.volume_lines())
+        if not lines or accepted.covers(Problem(LOST_VOLUMES, (), "; ".join(lines), may_be_accepted=True)):
+            return ""
+        return "\n".join([*(f"  - {line}" for line in lines), f"    to do it anyway: --accept {LOST_VOLUMES}"])
 
 
 def ask(context: Context) -> Workloads:

@@ -8,17 +8,18 @@ list has yet, nothing can be foreseen. The installation itself removes only what
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 
 from mesosctl import tasks
 from mesosctl.engine.failure_causes import lost
 from mesosctl.engine.host_program import Execute
-from mesosctl.engine.run import FACTS_STAGE, Run
+from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts import Facts, PackageFacts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.model import Host
+from mesosctl.facts.extras import Extra
+from mesosctl.model import Cluster, Host
 from mesosctl.resources.program import assemble
 from mesosctl.resources.types import Packages, Resource
 
@@ -26,24 +27,16 @@ SOFTWARE = tasks.stage("packages")
 """The stage that installs packages."""
 
 
-def gather_packages(run: Run) -> None:
-    """Add `Facts.packages` to the facts of the run's hosts. A host that fails drops out of the run."""
-
-    def work(host: Host) -> None:
-        facts = run.facts[host.name]
-        wanted = tasks.resources_of(SOFTWARE, run.cluster, host, facts)
-
-        def execute(program: str, on_line: Callable[[str], None]) -> None:
-            run.connection(host).run(program, on_line, timeout=run.options.host_timeout)
-
-        run.facts[host.name] = replace(facts, packages=foresee(host, wanted, execute))
-
-    run.on_hosts(FACTS_STAGE, run.alive, work, told=False)
+def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE) -> Facts:
+    """Return the facts of a host with `Extra.PACKAGES`. Raises TransportError."""
+    return replace(facts, packages=foresee(host, tasks.resources_of(stage, cluster, host, facts), execute))
 
 
 def announce(run: Run) -> None:
     """Note in the report of a dry run which other packages will be upgraded, and what cannot be foreseen."""
     for host in run.alive:
+        if not Extra.PACKAGES.is_in(run.facts[host.name]):
+            continue
         packages, notes = run.facts[host.name].packages, run.report.hosts[host.name].notes
         if packages.upgraded:
             notes.append(f"the installation will also upgrade {', '.join(packages.upgraded)}")
@@ -82,7 +75,7 @@ def read(answer: PrintedValues) -> PackageFacts:
 def permitted(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
     """The same resources, allowed to remove the foreseen packages: a run that passed the safety checks has accepted
     them."""
-    removed = facts.packages.removed
+    removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
     if not removed:
         return list(resources)
     return [replace(item, may_remove=removed) if isinstance(item, Packages) else item for item in resources]

@@ -6,6 +6,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Extra
 from mesosctl.inspection import proxy_trial
 from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
 from mesosctl.inspection.check.all_checks import findings
@@ -39,13 +40,13 @@ def check_hosts(context: Context) -> Preflight:
         if source:
             source.survey(run, steps_for(context.limit))
         else:
-            package_removals.gather_packages(run)
+            run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
     results = findings(context.cluster, run.facts, run.report.failures, unchecked)
     return Preflight([source.finding(result) for result in results] if source else results, run.facts)
 
 
 def new_hosts_are_fit(context: Context) -> None:
-    """A precondition: the hosts that have no services yet must pass, unless the operator accepts a check's id.
+    """The hosts that have no services yet must pass, unless the operator accepts a check's id.
 
     Installed hosts are not judged, because `bootstrap` is also the cure for many of their errors, such as an expired
     certificate.

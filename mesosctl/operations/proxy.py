@@ -43,7 +43,7 @@ class SetProxy(StepsOperation):
             return self._tried(context)
         context.events.say(f"{context.cluster.path.name} will get the proxy {self._url}")
         plan = self._tried(_selected(context, context.with_inventory(text)))
-        return replace(plan, pending=not (plan.report and plan.report.interrupted))
+        return replace(plan, changes_this_machine=True)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
         text = self._inventory(context)

@@ -25,14 +25,14 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations import orphaned_workloads, remove, services, volume_moves
 from mesosctl.operations.backup import server_files, trees
 from mesosctl.operations.backup.server_files import ServerState
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.orphaned_workloads import Losses
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
-from mesosctl.tasks import components, lost_hosts, safety_checks
+from mesosctl.tasks import components, lost_hosts
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper.members import server_data
@@ -83,6 +83,8 @@ class RebuildRefusal(RefusedError):
 
 class RecoverQuorum(Operation[Rebuild, Outcome]):
     action = "recover quorum"
+    # Other edits of the inventory are applied as well. A dangerous one has to wait until the cluster works again.
+    accepts_with = ""
 
     def __init__(self, cluster: Cluster, lost: Sequence[str]) -> None:
         """Raises UsageError and RefusedError unless the loss of these hosts is the loss of the quorum."""
@@ -116,15 +118,17 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         resumed = any(set(context.facts[host.name].zookeeper.peers) == members for host in servers)
         if not resumed:  # afterwards the lost hosts are cut off, and there is no way back
             refuse(self._signs_of_life(context))
-        # Other edits of the inventory are applied as well. A dangerous one has to wait until the cluster works again.
-        dangers = safety_checks.refusals(after.cluster, context.facts)
-        refuse(replace(danger, may_be_accepted=False) for danger in dangers if danger.id not in OVERRIDDEN)
         survivors = _states(after.on(*servers))
         state = next(iter(survivors.values())).data(after.cluster)
         is_or_are = "Is" if len(self._lost) == 1 else "Are"
-        plan = Rebuild(
+        rebuilding = after.accepting(*OVERRIDDEN)
+        return Rebuild(
             question=f"{is_or_are} {host_list(self.lost(), 60)} permanently switched off? To confirm, type {ANSWER}",
             answer=ANSWER,
+            changes=[
+                PlannedRun(rebuilding, [_step("prepare"), *_software(after), _step("configure"), *_services()]),
+                PlannedRun(after, services.start_steps()),
+            ],
             lost=self._lost,
             inventory=inventory,
             after=after.cluster,
@@ -132,12 +136,13 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             resumed=resumed,
             losses=orphaned_workloads.of(after, orphaned_workloads.ask(after), state, trees.framework_id(state)),
         )
+
+    def check(self, plan: Rebuild, context: Context) -> None:
         if objection := plan.losses.objection(context.accepted):
             raise RebuildRefusal(plan, objection)
-        return plan
 
     def apply(self, plan: Rebuild, context: Context) -> Outcome:
-        after = context.with_inventory(plan.inventory)
+        after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)
         # One run each: a host that fails drops out of a run, and the others must not go on without it.
         run_steps(after, [Step(tasks.stage("prepare"), _prepared), *_software(after)], AGAIN)
         run_steps(after, stop("marathon", "mesos-master", "zookeeper"), AGAIN)
@@ -145,7 +150,7 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
             run_steps(after, [Step(tasks.Stage("copy", "A copy of ZooKeeper's data", ()), partial(_copy, plan))], AGAIN)
         run_steps(after, [_step("configure")], AGAIN)
         run_steps(after, [Step(tasks.Stage("newest", "The newest server", ()), partial(_started_first, plan))], AGAIN)
-        start = services.start_steps()
+        start = [services.start_steps()[0], *_services()]
         run_steps(after, [step for step in start if step.stage.name in BEFORE_MARATHON], AGAIN)
         # A new master does not know the tasks of a lost agent, so Marathon learns of their end only when it subscribes.
         for host in plan.lost:
@@ -231,6 +236,16 @@ def _states(servers: Context) -> dict[str, ServerState]:
 
 def _step(name: str) -> Step:
     return Step(tasks.stage(name), partial(tasks.resources_of, tasks.stage(name)))
+
+
+def _services() -> list[Step]:
+    """The stages of ZooKeeper's clients, with their services started. Some have settings that name the lost hosts."""
+
+    def started(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        declared = tasks.resources_of(stage, cluster, host, facts)
+        return [replace(item, start=True) if isinstance(item, Service) else item for item in declared]
+
+    return [Step(step.stage, partial(started, step.stage)) for step in services.start_steps()[1:]]
 
 
 def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -19,12 +19,11 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, authorities
 from mesosctl.operations import secure, workflow
-from mesosctl.operations.base import Impact, Operation, Plan, Precondition
+from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.private_files import keep_copy, state_folder
-from mesosctl.resources.program import PLAN
 from mesosctl.security import certificates, held, vault
 from mesosctl.tasks.common import has_made_login
 from mesosctl.tasks.mesos.configuration import configuration_directory
@@ -76,10 +75,10 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
         current = None if authority.out_of_date(cluster, trusted) else stored
         if current and not current.rotating:
             return RecoveryPlan(pending=False)
-        steps = workflow.steps_for(context.limit)
-        if not unreachable:  # the safety checks may refuse
-            expect(context.accepting(secure.FRAMEWORKS, "zookeeper-login").execute(steps, PLAN), secure.AGAIN)
-        plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", steps=steps, unreachable=unreachable)
+        plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
+        if not unreachable:
+            rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
+            plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
         if current and not current.is_recovering:
             return plan
         files = _read_hosts(context)

@@ -6,11 +6,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mesosctl.engine.step import Step
+from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
-from mesosctl.model import Role
-from mesosctl.operations import services, workflow
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import services
+from mesosctl.operations.base import PlannedRun
 from mesosctl.operations.context import Context, expect
 from mesosctl.resources.program import APPLY
+from mesosctl.resources.types import Directory, File, Resource
+from mesosctl.tasks import Stage
+from mesosctl.tasks.zookeeper import configuration
 from mesosctl.text import some
 
 BEFORE_MARATHON = ("zookeeper", "masters", "names", "agents")
@@ -29,21 +34,31 @@ def stop_clients() -> list[Step]:
     return stop("marathon", "mesos-agent", "mesos-master")
 
 
-def start_zookeeper(context: Context, otherwise: str) -> Context:
-    """Start ZooKeeper, also without any data. Its configuration comes first: `myid` may have gone with them.
-
-    Returns the context in which that loss is accepted.
-    """
+def start(context: Context) -> PlannedRun:
+    """Return the start of all services, in a context that accepts it if ZooKeeper has lost all its data."""
     if disasters.lost_data(context.cluster, context.facts):
         context = context.accepting(disasters.LOST_DATA)
-    configure, _ = workflow.ensemble_steps()
-    run_steps(context, [configure, services.start_steps()[0]], otherwise)
-    return context
+    return PlannedRun(context, services.start_steps())
+
+
+def start_zookeeper(context: Context, otherwise: str) -> Context:
+    """Start ZooKeeper, also without any data. Returns the context in which that loss is accepted."""
+    change = start(context)
+    directories = Step(Stage("directories", "ZooKeeper's directories", ()), _lost_with_data)
+    run_steps(change.context, [directories, change.steps[0]], otherwise)
+    return change.context
+
+
+def _lost_with_data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return a server's directories and `myid`. The rest of its configuration is left to `bootstrap`."""
+    declared = configuration.resources(cluster, host, facts)
+    myid = [item for item in declared if isinstance(item, File) and item.path.endswith("/myid")]
+    return [*(item for item in declared if isinstance(item, Directory)), *myid]
 
 
 def run_steps(context: Context, steps: Sequence[Step], otherwise: str) -> None:
     """Raises MesosctlError that ends with `otherwise`, unless only agents failed."""
-    report = context.execute(steps, APPLY, guarded=False)
+    report = context.execute(steps, APPLY)
     if report.interrupted:
         context.events.warn(f"\n{otherwise}")
     decisive = {name: host for name, host in report.hosts.items() if context.cluster.host(name).roles & DECISIVE}

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from mesosctl.errors import RefusedError
 from mesosctl.problems import Problem
-from mesosctl.problems.catalogue import accepts
+from mesosctl.problems.accepted import Accepted
 
 
 class SafetyRefusal(RefusedError):
@@ -22,12 +22,13 @@ class SafetyRefusal(RefusedError):
 
     def _lines(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
-        if refusal.may_be_accepted:
+        if refusal.may_be_accepted and self._command:
             lines.append(f"    to do it anyway: mesosctl {self._command} --accept {refusal.id}")
         return "\n".join(lines)
 
 
-def refuse(refusals: Iterable[Problem], accepted: Collection[str] = (), *, command: str = "bootstrap") -> None:
-    """Raise SafetyRefusal for all refusals except those that may be overridden, and whose ids are `accepted`."""
-    if left := [refusal for refusal in refusals if not any(accepts(id, refusal) for id in accepted)]:
-        raise SafetyRefusal(left, command)
+def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, command: str = "") -> None:
+    """Raise SafetyRefusal for all refusals that are not `accepted`. Its advice may name another `command`."""
+    accepted = accepted or Accepted()
+    if left := [refusal for refusal in refusals if not accepted.covers(refusal)]:
+        raise SafetyRefusal(left, command or accepted.command)

@@ -20,7 +20,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations import reset, volume_moves, workflow
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.apps.volume_plan import VolumePlan
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
 from mesosctl.operations.keys import locked_out
@@ -116,11 +116,14 @@ class FinishDeparture(Operation[Update, Outcome]):
     may_shrink = True
 
     def plan(self, context: Context) -> Update:
-        plan = planned(context, workflow.steps_for(context.limit), "Make these changes?")
+        return Update(**planned(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+
+    def preview(self, plan: Update, context: Context) -> Update:
+        plan = super().preview(plan, context)
         if plan.report:
             expect(plan.report, AGAIN)
         plan = replace(plan, pending=True, question=plan.question if plan.pending else "")  # the marker has to go
-        return Update(**plan.fields(), upgrade=upgrade_of(context, plan.report))
+        return replace(plan, upgrade=upgrade_of(context, plan.report))
 
     def apply(self, plan: Update, context: Context) -> Outcome:
         update_other_hosts(context, self.name, plan.upgrade)
@@ -147,15 +150,17 @@ def departure(
     after = context.with_inventory(text)
     plan = Departure(
         question=f"Remove {host.name}?",
+        changes=[PlannedRun(after, workflow.steps_for(after.limit))],
         host=host,
         force=force,
         inventory=text,
         zookeeper_members=[member.name for member in after.cluster.with_role(Role.ZOOKEEPER)],
     )
     if not force:
-        alone = context.on(host)
+        alone = context.on(host).accepting("zookeeper-members")  # it will have left the ensemble by then
         steps = reset.steps(alone.limit, data=True, keep_access=frozenset())
-        report = alone.execute(steps, Mode(write=False, revert=True), guarded=False)
+        plan = replace(plan, changes=[*plan.changes, PlannedRun(alone, steps, revert=True)])
+        report = alone.execute(steps, Mode(write=False, revert=True))
         expect(report, f"if {host.name} is permanently lost, add --force")
         if host.has(Role.AGENT):
             plan = _with_agent(plan, alone, successor)
@@ -164,8 +169,7 @@ def departure(
     elif host.has(Role.AGENT):
         volumes = volume_moves.plan_moves(context, host, plan.holdings, successor)
         plan = replace(plan, volumes=volumes, moves_volumes=True)
-    dry_run = after.execute(workflow.steps_for(after.limit), PLAN)  # the safety checks may refuse
-    return replace(plan, upgrade=upgrade_of(after, dry_run))
+    return replace(plan, upgrade=upgrade_of(after))
 
 
 def upgrade_of(context: Context, dry_run: Report | None = None) -> ImplicitUpgrade | None:

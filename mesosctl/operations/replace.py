@@ -12,10 +12,9 @@ from mesosctl.inventory.initial import targets
 from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.model.known_hosts import known_name
 from mesosctl.operations import remove, volume_moves, workflow
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import quorum_without
-from mesosctl.resources.program import PLAN
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -56,8 +55,7 @@ class Replace(Operation[Succession, Outcome]):
         host_keys = _unknown_keys(joined.cluster, new)
         if not host_keys:
             joined.survey([], [new])
-            joined = joined.settled()
-        dry_run = joined.execute(workflow.steps_for(joined.limit), PLAN)  # the safety checks may refuse
+            joined = joined.completed()
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
@@ -66,9 +64,12 @@ class Replace(Operation[Succession, Outcome]):
             )
         else:
             departure = self._departure(context, new, text)
-        departure = replace(departure, upgrade=departure.upgrade or remove.upgrade_of(joined, dry_run))
+        departure = replace(departure, upgrade=departure.upgrade or remove.upgrade_of(joined))
         question = f"Replace {old.name} by {new.name}?"
-        return Succession(question=question, new=new, host_keys=host_keys, inventory=text, departure=departure)
+        changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
+        return Succession(
+            question=question, changes=changes, new=new, host_keys=host_keys, inventory=text, departure=departure
+        )
 
     def impact(self, plan: Succession, context: Context) -> Impact:
         joined, departure = context.with_inventory(plan.inventory).cluster, plan.departure
@@ -79,9 +80,9 @@ class Replace(Operation[Succession, Outcome]):
         store(joined.cluster, plan.host_keys)
         # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
         joined.survey([plan.new])
-        joined = joined.settled()
+        joined = joined.completed()
         if plan.host_keys:
-            joined.execute(workflow.steps_for(joined.limit), PLAN)
+            joined.check(workflow.steps_for(joined.limit))
         if plan.departure.force:
             remove.abandon(context, plan.departure)
             return Outcome()
@@ -92,6 +93,8 @@ class Replace(Operation[Succession, Outcome]):
             departure.moves.check_against(plan.departure.moves, old.name, fix)
         if departure.moves_volumes:
             departure.volumes.check_against(plan.departure.volumes, old.name, fix)
+        for change in departure.changes:
+            change.check()
         remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
         return Outcome()
 

@@ -64,16 +64,22 @@ class Reset(Operation[ResetPlan, Outcome]):
 
     def plan(self, context: Context) -> ResetPlan:
         refuse(context.cluster, context.limit)
-        if self.data:
-            refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
         kept = locked_out(context)
         also = ", and delete the data" if self.data else ""
         question = f"To undo all this{also}, type the name of the cluster"
         plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
-        if plan.report:
-            _note_kept_keys(plan.report, kept)
         holdings = at_stake(context) if context.limit.stages is None else ()
         return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
+
+    def check(self, plan: ResetPlan, context: Context) -> None:
+        if self.data:
+            refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
+
+    def preview(self, plan: ResetPlan, context: Context) -> ResetPlan:
+        plan = super().preview(plan, context)
+        if plan.report:
+            _note_kept_keys(plan.report, plan.keep_access)
+        return plan
 
     def impact(self, plan: ResetPlan, context: Context) -> Impact:
         hosts = context.limit.hosts

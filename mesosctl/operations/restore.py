@@ -14,7 +14,7 @@ from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
-from mesosctl.operations import orphaned_workloads, services
+from mesosctl.operations import orphaned_workloads, recovery_steps, services
 from mesosctl.operations.apps.restored import await_tasks
 from mesosctl.operations.backup import instances, secret_keys, trees, znodes
 from mesosctl.operations.backup.contents import Data, SavedVolume
@@ -25,6 +25,8 @@ from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.problems import Problem
+from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks.safety_checks import zookeeper_state
 from mesosctl.text import some
 from mesosctl.transport import TransportError
@@ -100,8 +102,10 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def plan(self, context: Context) -> RestorePlan:
         plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
+        return replace(plan, changes=[recovery_steps.start(context)])
+
+    def check(self, plan: RestorePlan, context: Context) -> None:
         check_lost(plan, context.accepted, self.made)
-        return plan
 
     def _plan(self, context: Context, *, zookeeper_serves: bool) -> RestorePlan:
         present = Data({}, {})
@@ -264,14 +268,15 @@ def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
         )
 
 
-def check_lost(plan: RestorePlan, accepted: Collection[str], made: str, result: str = "nothing was changed") -> None:
+def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "nothing was changed") -> None:
     """Raises RestoreRefusal unless the operator accepted everything that would be lost.
 
     A restore that resumes has already replaced apps and settings, but no volume is released before it ends.
     """
     reasons = []
     for id, names in () if plan.resumed else ((LOST_APPS, plan.lost.apps), (LOST_SETTINGS, plan.lost.settings)):
-        if names and id not in accepted:
+        loss = Problem(id, (), f"these will be lost: {some(names, 'in all')}", may_be_accepted=True)
+        if names and not accepted.covers(loss):
             reasons.append(f"  - {some(names, 'in all')}\n    to do it anyway: --accept {id}")
     fixes = []
     if reasons and not plan.starts_zookeeper:

@@ -1,4 +1,4 @@
-"""Performs an operation: everything around its `plan` and `apply`. The package's docstring has the order."""
+"""Performs an operation: survey, complete, plan, check, ask, apply, confirm."""
 
 from __future__ import annotations
 
@@ -14,13 +14,14 @@ from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import naming
 from mesosctl.mask import Mask
-from mesosctl.model import Cluster, Host, origins
-from mesosctl.operations.base import Operation, P, R
+from mesosctl.model import Host, origins
+from mesosctl.operations.base import Operation, Outcome, P, Plan, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal
+from mesosctl.problems.accepted import Accepted
 from mesosctl.report import HostReport, Report, new_run_id
-from mesosctl.tasks import identity, settle
+from mesosctl.tasks import settle
 from mesosctl.tasks.safety_checks import authority
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
@@ -50,51 +51,93 @@ def perform(
 
     Raises RefusedError only if nothing was changed. Raises any other MesosctlError, and KeyboardInterrupt.
     """
-    ledger = Ledger(sources=context.ledger.sources)
-    context = replace(context, action=operation.action, preview=dry_run or not yes, ledger=ledger)
-    context = replace(context, works_without_vault=operation.works_without_vault).accepting(*operation.accepts)
-    hosts = operation.hosts(context)
+    context = _context_of(operation, context, preview=dry_run or not yes)
     with ExitStack() as stack:
-        stack.callback(ledger.end_survey)
+        stack.callback(context.ledger.end_survey)
         if not dry_run:
-            stack.enter_context(_locked_and_audited(context, hosts))
-        witnesses = [host for host in _witnesses(context.cluster) if host.name not in operation.lost()]
-        context.survey(hosts, witnesses, may_shrink=operation.may_shrink)
-        context = context.settled()
-        if operation.shows_left_out:
-            for note in origins.notes(context.cluster.origins.left_out):
-                context.events.warn(f"note: {note}")
-        for precondition in operation.preconditions():
-            precondition(context)
-        plan = operation.plan(context)
-        dependents = Dependents(context, operation.impact(plan, context), operation.lost())
-        losses = dependents.losses(command=operation.accepts_with) if plan.pending else []
-        show(plan)
-        for loss in losses:
-            context.events.warn(f"warning: {loss}")
-        if not (dry_run or plan.pending):
-            settle.remember(context.cluster)
+            stack.enter_context(_locked_and_audited(context, operation.hosts(context)))
+
+        _survey(operation, context)
+        context = _complete(operation, context)
+        plan = _plan(operation, context)
+        dependents = _check(operation, plan, context)
+        plan = _present(operation, plan, context, dependents, show)
         if dry_run or not plan.pending:
-            ledger.reports += [plan.report] if plan.report else []
-            return Performed(plan, None)
-        asks = bool(plan.question) and not yes
-        if asks:
-            context.events.confirm(plan.question, plan.answer)
-            ledger.end_survey()  # the operator may have taken a long time
-        dependents.note_working(afresh=asks)
+            return _leave_unchanged(plan, context, dry_run=dry_run)
+        _ask(plan, context, dependents, yes=yes)
         outcome = _apply(operation, plan, context)
-        has_failed = outcome.report is not None and (outcome.report.failed or outcome.report.interrupted)
-        if ledger.has_changed and not has_failed:
-            dependents.await_working()
+        _confirm(outcome, context, dependents)
         return Performed(plan, outcome)
 
 
-def _witnesses(cluster: Cluster) -> Sequence[Host]:
-    """The hosts that are surveyed even if they are not selected. Before new secrets are made, no host may have any."""
-    return cluster.hosts if cluster.vault and not authority.has_secrets(cluster) else identity.servers(cluster)
+def _survey(operation: Operation[P, R], context: Context) -> None:
+    """Lock the operation's hosts, and gather their facts and those of the cluster's servers."""
+    cluster = context.cluster
+    makes_secrets = cluster.vault and not authority.has_secrets(cluster)  # then no host at all may have any
+    witnesses = [host for host in cluster.hosts if makes_secrets or host.is_server]
+    context.gather(operation.hosts(context), [host for host in witnesses if host.name not in operation.lost()])
+
+
+def _complete(operation: Operation[P, R], context: Context) -> Context:
+    """Add what the hosts know to the inventory, provided that they are this cluster's."""
+    context = context.completed()
+    context.check_identity(may_shrink=operation.may_shrink)
+    if operation.shows_left_out:
+        for note in origins.notes(context.cluster.origins.left_out):
+            context.events.warn(f"note: {note}")
+    return context
+
+
+def _plan(operation: Operation[P, R], context: Context) -> P:
+    for precondition in operation.preconditions():
+        precondition(context)
+    return operation.plan(context)
+
+
+def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
+    """Refuse a plan that would lose data, cannot work, or takes away what apps use. Returns those apps."""
+    dependents = Dependents(context, operation.impact(plan, context), operation.lost())
+    if plan.pending:
+        operation.check(plan, context)
+        for change in plan.changes:
+            change.check()
+        dependents.check()
+    return dependents
+
+
+def _present(
+    operation: Operation[P, R], plan: P, context: Context, dependents: Dependents, show: Callable[[P], None]
+) -> P:
+    """Show the plan with its dry run, and everything that it gives up."""
+    if plan.pending:
+        plan = operation.preview(plan, context)
+    show(plan)
+    if plan.pending:
+        for loss in dict.fromkeys([*map(str, context.accepted.problems), *dependents.losses]):
+            context.events.warn(f"warning: {loss}")
+    return plan
+
+
+def _leave_unchanged(plan: P, context: Context, *, dry_run: bool) -> Performed[P, R]:
+    if not dry_run:
+        settle.remember(context.cluster)
+    if plan.report:
+        context.ledger.reports.append(plan.report)
+    _warn_of_unmatched(context)
+    return Performed(plan, None)
+
+
+def _ask(plan: Plan, context: Context, dependents: Dependents, *, yes: bool) -> None:
+    asks = bool(plan.question) and not yes
+    if asks:
+        context.events.confirm(plan.question, plan.answer)
+        context.ledger.end_survey()  # the operator may have taken a long time
+    dependents.note_working(afresh=asks)
 
 
 def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
+    """Carry out the plan. Each of its runs passes the gate again, with the facts that hold by then."""
+    context = replace(context, accepted=context.accepted.as_announced())
     context.ledger.writable = True
     try:
         return operation.apply(plan, context)
@@ -110,6 +153,32 @@ def _apply(operation: Operation[P, R], plan: P, context: Context) -> R:
     finally:
         if context.ledger.has_changed:
             _remember(context)
+
+
+def _confirm(outcome: Outcome, context: Context, dependents: Dependents) -> None:
+    """Raise MesosctlError unless the apps that worked before still do."""
+    if outcome.report and (outcome.report.failed or outcome.report.interrupted):
+        return
+    _warn_of_unmatched(context)
+    if context.ledger.has_changed:
+        dependents.await_working()
+
+
+def _warn_of_unmatched(context: Context) -> None:
+    """Name the useless ids. That is known only at the end, because a later run may be the first to need one."""
+    for id in context.accepted.unmatched:
+        context.events.warn(f"warning: --accept {id} matched no refusal, and had no effect")
+
+
+def _context_of(operation: Operation[P, R], context: Context, *, preview: bool) -> Context:
+    return replace(
+        context,
+        action=operation.action,
+        accepted=Accepted(context.accepted.ids, waived=operation.accepts, command=operation.accepts_with),
+        works_without_vault=operation.works_without_vault,
+        preview=preview,
+        ledger=Ledger(sources=context.ledger.sources),
+    )
 
 
 def _remember(context: Context) -> None:

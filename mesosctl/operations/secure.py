@@ -8,7 +8,7 @@ how far it is, so that an interrupted run continues there. For a rotation, the v
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from mesosctl.errors import MesosctlError, RefusedError
@@ -18,11 +18,11 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR, Vault
 from mesosctl.operations import workflow
 from mesosctl.operations.backup import znodes
-from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import all_hosts_selected, reachable
-from mesosctl.resources.program import APPLY, PLAN
+from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
 from mesosctl.tasks.mesos.logins import is_generated
@@ -78,8 +78,7 @@ class Secure(Operation[SecurePlan, Rotated]):
         if self.change is SecureChange.ROTATE:
             if cluster.vault and cluster.vault.is_recovering:  # it may lack the certificate of a host that was down
                 raise RefusedError("the recovery of the secrets is not finished", fix="run: mesosctl recover secrets")
-            expect(context.accepting(FRAMEWORKS).execute(steps, PLAN), AGAIN)  # the safety checks may refuse
-            return SecurePlan(question="Rotate them?", steps=steps)
+            return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
         if is_running and cluster.distribution != "bundled":
             raise RefusedError(
@@ -87,12 +86,18 @@ class Secure(Operation[SecurePlan, Rotated]):
                 fix="write `secure: true` into the inventory and run `mesosctl bootstrap`, which names them; or "
                 "turn on only passwords, with mesos.authentication",
             )
-        report = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True)).execute(
-            steps, PLAN
-        )
-        expect(report, AGAIN)
-        question = f"Secure the cluster {cluster.name}?"
-        return SecurePlan(question=question, steps=steps, report=report, is_running=is_running)
+        secured = context.with_inventory(edit.with_secure(cluster.path, MOVING if is_running else True))
+        plan = planned(secured, steps, f"Secure the cluster {cluster.name}?")
+        return SecurePlan(**replace(plan, changes_this_machine=True).fields(), is_running=is_running)
+
+    def preview(self, plan: SecurePlan, context: Context) -> SecurePlan:
+        if self.change is SecureChange.BOOTSTRAP:
+            return super().preview(plan, context)
+        # Also with --yes: a host that fails would hold up all others between two sets of passwords.
+        tried = with_dry_run(plan)
+        assert tried.report
+        expect(tried.report, AGAIN)
+        return tried if self.change is SecureChange.TURN_ON else plan
 
     def impact(self, plan: SecurePlan, context: Context) -> Impact:
         replaces_authority = self.change is SecureChange.ROTATE and uses_old_authority(context.cluster.vault)

@@ -3,29 +3,35 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.resources.types import Command, Resource, Service
+from mesosctl.resources.types import Command, File, Resource, Service
+from mesosctl.tasks import Effect
+from mesosctl.tasks.claims import unit_paths
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
 
 
 def start_steps() -> list[Step]:
-    """The steps of start-cluster: each service's stage as in bootstrap, except that it starts stopped services and
-    waits until they are ready."""
-    return [_start(tasks.stage(component.stage)) for component in COMPONENTS]
+    """The steps of start-cluster. They start the installed services and wait until they are ready."""
+    stages = (tasks.stage(component.stage) for component in COMPONENTS)
+    return [Step(stage, partial(_installed_services, stage), Effect.START) for stage in stages]
 
 
-def _start(stage: tasks.Stage) -> Step:
-    def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        declared = tasks.resources_of(stage, cluster, host, facts)
-        return [replace(item, start=True) if isinstance(item, Service) else item for item in declared]
-
-    return Step(stage, resources)
+def _installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Return the services of a stage, started. Those that the same stage has yet to install are left to `bootstrap`."""
+    declared = tasks.resources_of(stage, cluster, host, facts)
+    unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
+    return [
+        replace(item, start=True)
+        for item in declared
+        if isinstance(item, Service) and (item.name in facts.enabled or unwritten.isdisjoint(unit_paths(item.name)))
+    ]
 
 
 def restart_step(component: Component, request: str) -> Step:
@@ -35,8 +41,7 @@ def restart_step(component: Component, request: str) -> Step:
     mark = sh(f"/run/mesosctl-restart-{component.service}")
 
     def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        declared = tasks.resources_of(stage, cluster, host, facts)
-        services = [replace(item, start=True) for item in declared if isinstance(item, Service)]
+        services = _installed_services(stage, cluster, host, facts)
         asked = Command(
             name=f"restart of {component.service}",
             check=f'[ "$(cat {mark} 2>/dev/null)" = {sh(request)} ]',
@@ -45,7 +50,7 @@ def restart_step(component: Component, request: str) -> Step:
         )
         return [asked, *services] if services else []
 
-    return Step(stage, resources)
+    return Step(stage, resources, Effect.START)
 
 
 def stop_steps() -> list[Step]:

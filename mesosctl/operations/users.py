@@ -67,7 +67,7 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
         cluster = replace(cluster, users=merge_users(cluster.users, [plan.user]))
         context.changing(f"user {self.name}")
         users.keep(cluster)
-        return Outcome(report=context.with_cluster(cluster).execute([STEP], APPLY, guarded=False, final=True))
+        return Outcome(report=context.with_cluster(cluster).execute([STEP], APPLY, final=True))
 
 
 @dataclass(kw_only=True)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from mesosctl.clients.volumes import Task, Volume
 from mesosctl.errors import RefusedError
 from mesosctl.inspection import disasters
-from mesosctl.operations import orphaned_workloads, services
+from mesosctl.operations import orphaned_workloads, recovery_steps, services
 from mesosctl.operations.backup import znodes
 from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
 from mesosctl.operations.context import Context
@@ -61,6 +61,7 @@ class WithoutBackup(Operation[FreshStart, Outcome]):
         return FreshStart(
             pending=bool(is_lost) or ends,
             question=f"Give up the previous apps of {cluster.name}{also}?",
+            changes=[recovery_steps.start(context)] if is_lost else [],
             restarts=bool(is_lost),
             tasks=tasks,
             volumes=[volume for volume in workloads.volumes if is_former(volume.framework_id)],

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import functools
 import importlib
+from enum import Enum, auto
 from typing import TYPE_CHECKING, Protocol, cast
 
 from mesosctl.frozen import frozen
@@ -24,6 +25,16 @@ class ComponentModule(Protocol):
     TITLE: str
 
     def resources(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]: ...
+
+
+class Effect(Enum):
+    """What a run does to a component. Each effect has its own safety checks."""
+
+    INSTALL = auto()
+    """Brings it to the state that the inventory declares."""
+    START = auto()
+    """Starts or restarts it with the files that the host already has."""
+    REMOVE = auto()
 
 
 @frozen()

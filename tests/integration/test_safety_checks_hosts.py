@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.gather import gather
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.network import NetworkFacts
@@ -106,7 +107,7 @@ def facts(lab: Lab, made: Cluster) -> Facts:
             line(text)
 
     # the addresses of these inventories are made up
-    return replace(gather(made, HOST, execute, occupants=True), network=NetworkFacts())
+    return replace(with_occupants(made, HOST, gather(made, HOST, execute), execute), network=NetworkFacts())
 
 
 def refused(lab: Lab, made: Cluster) -> dict[str, str]:

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from mesosctl.engine.claim_conflicts import with_occupants
 from mesosctl.engine.gather import gather
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.network import NetworkFacts
@@ -112,7 +113,9 @@ def facts(lab: Lab, made: Cluster) -> Facts:
             line(text)
 
     # the addresses of these inventories are made up
-    return replace(gather(made, made.hosts[0], execute, occupants=True), network=NetworkFacts())
+    return replace(
+        with_occupants(made, made.hosts[0], gather(made, made.hosts[0], execute), execute), network=NetworkFacts()
+    )
 
 
 def refused(made: Cluster, its: Facts) -> list[str]:

@@ -1,16 +1,17 @@
 """Hosts in memory, so that the runner, the operations and the engine can be tested without SSH.
 
 A fake host remembers the resources that it was given, and who has locked it. It runs no shell, so its facts are those
-that a test sets.
+that a test sets. Like a real host, it reports the extras among them only if it is asked for them.
 """
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from unittest.mock import Mock
 
 from mesosctl.engine import run
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.extras import Extra, without
 from mesosctl.resources.types import Obstacle
 from mesosctl.transport import TransportError, ssh
 from mesosctl.transport.host_key_scan import HostKeyScan, State
@@ -51,7 +52,8 @@ class FakeHosts(dict):
         monkeypatch.setattr(run, "HostProgram", self._program)
         monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
-        monkeypatch.setattr("mesosctl.operations.package_removals.gather_packages", lambda *_, **__: None)
+        monkeypatch.setattr("mesosctl.operations.package_removals.with_packages", self._adding("packages"))
+        monkeypatch.setattr("mesosctl.operations.gate.with_occupants", self._adding("occupants"))
         monkeypatch.setattr("mesosctl.operations.host_trust.scan", self._scan)
         monkeypatch.setattr("mesosctl.operations.preflight.findings", lambda *_: self.check_results)
 
@@ -94,10 +96,16 @@ class FakeHosts(dict):
 
         return Mock(run=execute)
 
-    def _gather(self, cluster, host, execute, *, lock=None, **_):
+    def _gather(self, cluster, host, execute, *, lock=None, deep=False, **_):
         self._reach(host.name).take_lock(host.name, lock)
         self.gathered.append(host.name)
-        return self[host.name].facts
+        return without(self[host.name].facts, *([Extra.PACKAGES] if deep else Extra))
+
+    def _adding(self, name):
+        def add(cluster, host, facts, execute):
+            return replace(facts, **{name: getattr(self._reach(host.name).facts, name)})
+
+        return add
 
     def _program(self, name, resources, mode, *, lock=None, unlock=False, **options):
         program = HostProgram(name, resources, mode, **options)

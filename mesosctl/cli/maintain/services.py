@@ -92,7 +92,6 @@ def restart(service: str, inventory: Path, dry_run: bool, diff: bool, yes: bool,
         action=f"restart {component.service}",
         steps=[services.restart_step(component, secrets.token_hex(4))],
         question=f"Restart {component.service} on {host_list(hosts, 60)}?",
-        known_impact=Impact(),
     )
     code = session.apply(operation, yes=yes, dry_run=dry_run, diff=diff)
     if not dry_run and code is not ExitCode.INTERRUPTED:

@@ -24,7 +24,9 @@ def findings(
     errors = {(canonical(finding.id), finding.hosts) for finding in others if finding.severity is Severity.ERROR}
     everyone = {**unchecked, **facts}
     # What the other checks would say about another cluster's hosts misleads.
-    refusals = identity.refusals(cluster, everyone) or safety_checks.refusals(cluster, everyone, in_steps=not unchecked)
+    refusals = identity.refusals(cluster, everyone) or safety_checks.refusals(
+        cluster, facts, unchecked or None, in_steps=not unchecked
+    )
     for refusal in refusals:
         override = f"; to do it anyway: mesosctl bootstrap --accept {refusal.id}" if refusal.may_be_accepted else ""
         places: list[tuple[str, ...]] = [(name,) for name in refusal.hosts]

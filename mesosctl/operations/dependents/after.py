@@ -34,11 +34,9 @@ CRASH_LOOP = 2
 """A task that has crashed this often does not count as running, even between two crashes."""
 
 END_TASKS = frozenset({"agent-removed", "agent-work-dir", "agent-tls", "agent-authentication", "agent-containers"})
-"""Safety checks that list the tasks which will end on the selected agents, or on those that have left."""
-GIVE_UP_APPS = frozenset(
-    {"marathon-zk-path", "marathon-principal", "marathon-role", "marathon-removed", "mesos-registry"}
-)
-"""Safety checks that say that any app may be lost."""
+"""Refusals that say that the tasks on their hosts will end."""
+GIVE_UP_APPS = frozenset({"marathon-zk-path", "marathon-principal", "marathon-removed"})
+"""Refusals that say that Marathon will lose all its apps."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -74,14 +72,16 @@ def working(
     context: Context, before: Listing, *, named: Collection[str], lost: Collection[str]
 ) -> dict[str, AppCondition]:
     """The apps and pods that must work afterwards. The plan has `named` others, and does not contact `lost` hosts."""
-    if GIVE_UP_APPS.intersection(context.accepted):
+    accepted = context.accepted.problems
+    if any(problem.id in GIVE_UP_APPS for problem in accepted):
         return {}
+    named = {*named, *(app for problem in accepted for app in problem.apps)}
     conditions = {id: condition for id, condition in _conditions(before).items() if condition.works}
-    doomed = _doomed_agents(context, lost, {host for condition in conditions.values() for host in condition.hosts})
+    doomed = _doomed_agents(context, lost)
     return {id: condition for id, condition in conditions.items() if id not in named and not condition.hosts & doomed}
 
 
-def _doomed_agents(context: Context, lost: Collection[str], in_use: set[str]) -> set[str]:
+def _doomed_agents(context: Context, lost: Collection[str]) -> set[str]:
     """The host names of agents whose tasks will end, or are gone although Marathon has not noticed yet."""
     facts, agents = context.facts, context.cluster.with_role(Role.AGENT)
 
@@ -92,10 +92,9 @@ def _doomed_agents(context: Context, lost: Collection[str], in_use: set[str]) ->
 
     silent = [host for host in context.cluster.hosts if host.name in lost or host.name in context.ledger.unreachable]
     stopped = [host for host in agents if host.name in facts and not listing.may_run(facts[host.name], AGENT)]
-    doomed = hostnames([*silent, *stopped])
-    if END_TASKS.intersection(context.accepted):
-        doomed |= hostnames(context.limit.hosts) | (in_use - hostnames(agents))
-    return doomed
+    ending = (problem for problem in context.accepted.problems if problem.id in END_TASKS and not problem.apps)
+    listed = {name for problem in ending for name in problem.hosts}
+    return listed | hostnames([*silent, *stopped, *(host for host in context.cluster.hosts if host.name in listed)])
 
 
 def await_working(context: Context, expected: Mapping[str, AppCondition], *, without: Collection[str]) -> None:

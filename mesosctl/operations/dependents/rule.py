@@ -20,33 +20,31 @@ class Dependents:
     impact: Impact
     lost: Collection[str]
     """The hosts that must not be contacted."""
+    losses: list[str] = field(default_factory=list, init=False)
+    """What apps and jobs will lose, for the plan."""
     _listing: Listing | None = field(default=None, init=False)
     _is_asked: bool = field(default=False, init=False)
     _named: set[str] = field(default_factory=set, init=False)
 
-    def losses(self, *, command: str) -> list[str]:
-        """What apps and jobs will lose, for the plan. Raises RefusedError unless the operator has accepted that.
-
-        `command` is the one whose `--accept` does so.
-        """
+    def check(self) -> None:
+        """Raise RefusedError if apps or jobs will lose something, unless the operator has accepted that."""
         taken = before.withdrawals(self.context, self.impact)
         if not taken:
-            return []
+            return
         is_certain = any(withdrawal.is_certain for withdrawal in taken)
         self._ask(with_jobs=is_certain)
         if self._listing is None:
-            is_unknown = is_certain and listing.has_run(self.context)
-            return (
-                ["Marathon does not answer, so the apps and jobs that this concerns are unknown"] if is_unknown else []
-            )
+            if is_certain and listing.has_run(self.context):
+                self.losses = ["Marathon does not answer, so the apps and jobs that this concerns are unknown"]
+            return
         losses = before.losses(taken, self._listing)
         unannounced = (loss.refusal() for loss in losses if not loss.withdrawal.is_announced)
-        refuse(unannounced, self.context.accepted, command=command)
+        refuse(unannounced, self.context.accepted)
         self._named = {dependent.id for loss in losses for dependent in loss.dependents}
-        return list(map(str, losses))
+        self.losses = list(map(str, losses))
 
     def note_working(self, *, afresh: bool) -> None:
-        """Look at the apps right before the first change; `afresh` if time has passed since `losses`."""
+        """Look at the apps right before the first change; `afresh` if time has passed since `check`."""
         if not self.impact.is_watched:
             return
         if afresh or not self._is_asked:

@@ -76,7 +76,7 @@ class Batch:
         if is_drained:
             self._drain(self.turns)
         if outdated := [host for host in self.hosts if current[host.name].updates]:
-            expect(self.context.on(*outdated).execute([_UPDATES], APPLY, guarded=False), STOPPED)
+            expect(self.context.on(*outdated).execute([_UPDATES], APPLY), STOPPED)
             current |= self._needs(outdated)
         rebooting = [turn for turn in self.turns if current[turn.host.name].reboot]
         if not is_drained:

@@ -57,7 +57,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
         hosts = [host for host in context.limit.hosts if host.name in former.releases or host.name not in before]
         cluster = logins.with_users_of_servers(context.cluster, context.facts)
         steps = _steps(cluster, former, before)
-        plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?", guarded=False)
+        plan = planned(context.on(*hosts), steps, f"Roll back {context.cluster.name}?")
 
         losses = list(_lost_settings(cluster, former.lacks))
         losses_of_apps, named = _lost_by_apps(context, former.lacks)
@@ -69,7 +69,7 @@ class Rollback(Operation[RollbackPlan, Outcome]):
 
     def apply(self, plan: RollbackPlan, context: Context) -> Outcome:
         mode = Mode(write=True, diff=context.diff)
-        return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, guarded=False, final=True))
+        return Outcome(report=context.on(*plan.hosts).execute(plan.steps, mode, final=True))
 
 
 def _lost_components(cluster: Cluster, lacks: Collection[str]) -> list[Component]:

@@ -72,7 +72,7 @@ def roll_out(
 
 def finalize_earlier(context: Context) -> None:
     """Delete what the rollback of an earlier upgrade needs. The next run reports the hosts that fail."""
-    if context.execute(upgrade.finalize_steps(), APPLY, guarded=False).interrupted:
+    if context.execute(upgrade.finalize_steps(), APPLY).interrupted:
         raise KeyboardInterrupt
 
 
@@ -108,7 +108,7 @@ def _roll_back(context: Context, before: Mapping[str, HostStatus], canaries: Seq
     with context.run() as run:
         former = upgrade.former(run)
     steps = upgrade.rollback_steps(upgrade.meant_to_run(list(before.values())), former.packages)
-    restored = replace(context, action="rollback").on(*canaries).execute(steps, APPLY, guarded=False)
+    restored = replace(context, action="rollback").on(*canaries).execute(steps, APPLY)
     return CanaryFailure(
         canaries=names,
         not_restored=names if restored.interrupted else list(restored.failures),

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.engine.failure_causes import advised_for
 from mesosctl.model import Host
 from mesosctl.operations import agent_logins
-from mesosctl.operations.base import Operation, Outcome, Plan, Precondition, planned
+from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.upgrade import canary, choice, package_versions
@@ -61,6 +61,7 @@ class Upgrade(Operation[UpgradePlan, canary.Upgraded]):
         return UpgradePlan(
             pending=bool(due),
             question=f"Upgrade {context.cluster.name}?",
+            changes=[PlannedRun(context, steps)],
             steps=steps,
             report=report,
             before=before,
@@ -104,11 +105,11 @@ class Finalize(Operation[FinalizePlan, Outcome]):
         if not any(host.former_version for host in hosts.values()):
             return FinalizePlan(pending=False, report=asked)
         steps = [*agent_logins.ending_shared(context), upgrade.lock_out_step(), *upgrade.finalize_steps()]
-        plan = planned(context, steps, f"Finalize the upgrade of {context.cluster.name}?", guarded=False)
+        plan = planned(context, steps, f"Finalize the upgrade of {context.cluster.name}?")
         return FinalizePlan(**plan.fields(), upgraded=list(hosts.values()))
 
     def apply(self, plan: FinalizePlan, context: Context) -> Outcome:
-        return Outcome(report=context.execute(plan.steps, APPLY, guarded=False, final=True))
+        return Outcome(report=context.execute(plan.steps, APPLY, final=True))
 
 
 def _due(plan: Report) -> set[str]:

@@ -24,7 +24,7 @@ from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
-from mesosctl.tasks import Stage, components, former_version
+from mesosctl.tasks import Effect, Stage, components, former_version
 from mesosctl.tasks.mesos.package import CURRENT, links
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
@@ -126,8 +126,8 @@ def rollback_steps(running: Running, versions: Versions) -> list[Step]:
     return [
         Step(BACK, back),
         Step(PROGRAMS, programs),
-        *(Step(stage, partial(services, stage)) for stage in SERVICES),
-        Step(MONITORING, partial(_prometheus, running)),
+        *(Step(stage, partial(services, stage), Effect.START) for stage in SERVICES),
+        Step(MONITORING, partial(_prometheus, running), Effect.START),
         *finalize_steps(),
     ]
 

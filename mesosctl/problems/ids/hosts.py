@@ -11,6 +11,12 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "firewall-closed",
+        meaning="Servers outside `--limit` do not admit a new host yet.",
+        advice="Add them to `--limit`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "host-address",
         meaning="A service would have to listen on an `address` that its host does not have.",
         advice="Put the public address or the alias into [`ssh.address`](../networks.md#hosts-behind-nat-and-aliases).",

@@ -1,18 +1,27 @@
-"""Safety checks: refuse a run that would lose data or cannot work, before any host is changed."""
+"""Safety checks: refuse a run that would lose data or cannot work, before any host is changed.
+
+Whatever applies a stage passes the checks that protect it, so no operation chooses its own. `identity` is not in the
+table, because it comes before everything: nothing is even planned for the hosts of another cluster.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 
 from mesosctl.facts import Facts
+from mesosctl.facts.extras import Extra
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
+from mesosctl.tasks import Effect
+from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.safety_checks import (
     agents,
+    authority,
     disks,
     distribution,
     docker,
+    firewall,
     marathon,
     mesos,
     network,
@@ -26,43 +35,89 @@ from mesosctl.tasks.safety_checks import (
     zookeeper_state,
     zookeeper_versions,
 )
+from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun, of_ensembles, of_hosts, stages
 from mesosctl.tasks.zookeeper import members
 
-__all__ = ["refusals", "reset"]
+
+def _members(survey: SurveyedRun) -> Iterable[Problem]:
+    cluster, facts = survey.cluster, survey.ensembles
+    if split := list(zookeeper_split.refusals(cluster, facts)):
+        return split  # the other rule would take the stray server for the ensemble, and advise to join it
+    changes = members.changes(cluster, facts) if survey.changes_members else ()
+    return zookeeper_members.refusals(changes[0].after if changes else cluster, facts)
+
+
+def _ownership(survey: SurveyedRun) -> Iterable[Problem]:
+    return ownership.refusals(survey.facts, zookeeper.refusals(survey.cluster, survey.facts))
+
+
+def _first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
+    return authority.unseen(survey.cluster, survey.all_facts) if survey.facts and survey.servers is not None else ()
+
+
+def _remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
+    return reset.refusals(survey.cluster, survey.hosts, survey.facts)
+
+
+def _of_component(component: Component) -> SafetyCheck:
+    def find(survey: SurveyedRun) -> Iterator[Problem]:
+        for host in survey.hosts:
+            if host.name in survey.facts:
+                yield from component.refusals(survey.cluster, host, survey.facts[host.name])
+
+    return SafetyCheck(f"host of {component.service}", find, stages(component.stage))
+
+
+_SETUP = stages("packages", "configure")
+_WITH_PACKAGES = stages("packages", "names", "ingress", "monitoring")
+_SERVICES = stages(*(component.stage for component in COMPONENTS))
 
 CHECKS = (
-    software,
-    network,
-    packages,
-    docker,
-    zookeeper,
-    zookeeper_members,
-    zookeeper_state,
-    zookeeper_versions,
-    distribution,
-    mesos,
-    agents,
-    disks,
-    marathon,
+    SafetyCheck("software", of_hosts(software.refusals), _SETUP),
+    SafetyCheck("Maven's settings", of_hosts(software.maven_refusals), frozenset({"proxy"})),
+    SafetyCheck("network", of_hosts(network.refusals), _SETUP),
+    SafetyCheck("packages", of_hosts(packages.refusals), _WITH_PACKAGES, needs=[Extra.PACKAGES]),
+    SafetyCheck("Docker", of_hosts(docker.refusals), stages("packages")),
+    SafetyCheck("ZooKeeper's servers", of_ensembles(zookeeper.refusals), _SETUP | stages("zookeeper")),
+    SafetyCheck("ZooKeeper's members", _members, stages("configure", "zookeeper")),
+    SafetyCheck("state in ZooKeeper", of_ensembles(zookeeper_state.refusals), stages("configure")),
+    SafetyCheck("ZooKeeper's version", of_ensembles(zookeeper_versions.refusals), _SETUP | stages("zookeeper")),
+    SafetyCheck("distribution", of_ensembles(distribution.refusals), _SETUP),
+    SafetyCheck("masters", of_ensembles(mesos.refusals), stages("configure", "masters")),
+    SafetyCheck("agents", of_ensembles(agents.refusals), stages("configure", "agents")),
+    SafetyCheck("disks", of_hosts(disks.refusals), stages("configure", "agents")),
+    SafetyCheck("Marathon", of_ensembles(marathon.refusals), stages("configure", "marathons")),
+    *map(_of_component, COMPONENTS),
+    SafetyCheck("ownership", _ownership, _SETUP | _SERVICES, needs=[Extra.OCCUPANTS]),
+    SafetyCheck("first secrets", _first_secrets, stages("configure")),
+    SafetyCheck("firewalls of the servers", firewall.refusals, stages("configure")),
+    SafetyCheck("ZooKeeper's data", of_hosts(zookeeper_members.before_start), stages("zookeeper"), Effect.START),
+    SafetyCheck("remaining quorum", _remaining_quorum, stages("zookeeper"), Effect.REMOVE),
 )
 
 
-def refusals(cluster: Cluster, facts: Mapping[str, Facts], *, in_steps: bool = False) -> list[Problem]:
-    """The refusals for this inventory, given the hosts' facts by host name; unreachable hosts are missing.
+def protecting(touched: Collection[tuple[str, Effect]]) -> list[SafetyCheck]:
+    """Return the checks of a run that has these effects on these components."""
+    return [check for check in CHECKS if any((name, check.effect) in touched for name in check.protects)]
 
-    `in_steps`: the run changes ZooKeeper's members one at a time, so that only the first of these changes counts.
+
+def of_bootstrap() -> list[SafetyCheck]:
+    """Return the checks of a run through all stages."""
+    return [check for check in CHECKS if check.effect is Effect.INSTALL]
+
+
+def judge(checks: Iterable[SafetyCheck], survey: SurveyedRun) -> list[Problem]:
+    return [problem for check in checks for problem in check.find(survey)]
+
+
+def refusals(
+    cluster: Cluster, facts: Mapping[str, Facts], servers: Mapping[str, Facts] | None = None, *, in_steps: bool = False
+) -> list[Problem]:
+    """Return what would refuse a bootstrap, for commands that only report it. `SurveyedRun` explains the arguments.
+
+    Unlike a run, they may leave out a check by not gathering its facts: `doctor` simulates no installation.
     """
-    changes = members.changes(cluster, facts) if in_steps else ()
-    split = list(zookeeper_split.refusals(cluster, facts))
-    refused = [*split]
-    for check in CHECKS:
-        if split and check is zookeeper_members:
-            continue  # it would take the stray server for the ensemble, and advise to let the others join it
-        declared = changes[0].after if changes and check is zookeeper_members else cluster
-        refused += check.refusals(declared, facts)
-    for host in cluster.hosts:
-        if host_facts := facts.get(host.name):
-            refused += [
-                refusal for component in COMPONENTS for refusal in component.refusals(cluster, host, host_facts)
-            ]
-    return [*refused, *ownership.refusals(facts, refused)]
+    gathered = {extra for extra in Extra if all(map(extra.is_in, facts.values()))}
+    hosts = [host for host in cluster.hosts if host.name in facts]
+    survey = SurveyedRun(cluster=cluster, hosts=hosts, facts=facts, servers=servers, changes_members=in_steps)
+    return judge((check for check in of_bootstrap() if gathered.issuperset(check.needs)), survey)

@@ -8,7 +8,7 @@ to remember anything. A host that names no server is new, or is left to the chec
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
@@ -16,6 +16,7 @@ from mesosctl.facts.identity import addresses_in
 from mesosctl.model import Cluster, named_servers
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem
+from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import identity
 from mesosctl.tasks.safety_checks import authority
 from mesosctl.text import some
@@ -35,7 +36,7 @@ class _Group:
 
 
 def refusals(
-    cluster: Cluster, facts: Mapping[str, Facts], accepted: Collection[str] = (), *, may_shrink: bool = True
+    cluster: Cluster, facts: Mapping[str, Facts], accepted: Accepted | None = None, *, may_shrink: bool = True
 ) -> list[Problem]:
     """The refusals that are not `accepted`, given the facts of the hosts that were reached. They are of one kind:
     advice about the name or the secrets would be wrong for a host of another cluster.
@@ -47,8 +48,9 @@ def refusals(
     foreign = _foreign_groups(cluster, facts, names)
     strangers = {host for group in foreign for host in group.hosts}
     members = {name: host_facts for name, host_facts in facts.items() if name not in strangers}
-    if "zookeeper-login" in accepted:  # it has always been the way to open a secured cluster
-        accepted = {*accepted, authority.CLUSTER_SECURED}
+    accepted = accepted or Accepted()
+    if "zookeeper-login" in accepted.ids:  # it has always been the way to open a secured cluster
+        accepted = accepted.waiving(authority.CLUSTER_SECURED)
     for kind in (
         (_refuse_group(cluster, group, facts) for group in foreign),
         _other_members(cluster, members, names, may_shrink=may_shrink),
@@ -56,7 +58,7 @@ def refusals(
         _copied_inventory(cluster, members),
         authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
     ):
-        if left := [refusal for refusal in kind if not (refusal.may_be_accepted and refusal.id in accepted)]:
+        if left := [refusal for refusal in kind if not accepted.covers(refusal)]:
             return left
     return []
 

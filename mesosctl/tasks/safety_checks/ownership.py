@@ -35,7 +35,7 @@ def refusals(facts: Mapping[str, Facts], earlier: Iterable[Problem]) -> list[Pro
     return merged(
         replace(refusal, hosts=(name,))
         for name, host_facts in facts.items()
-        for refusal in _of_host(host_facts.ownership.occupants)
+        for refusal in _of_host(host_facts.occupants)
         if (refusal.id, name) not in final
     )
 

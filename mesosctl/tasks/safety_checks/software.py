@@ -41,10 +41,14 @@ def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 f"{system.os_version} has one",
                 "install one as python3.11, python3.12 or later, or set another distribution in the inventory",
             )
+
+
+def maven_refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    for name, system in facts.items():
         for path, reason in proxy.unmergeable(cluster, system).items():
             yield Problem(
                 "maven-settings",
-                (host.name,),
+                (name,),
                 f"the proxy cannot be merged into {path}: {reason}",
                 "repair or remove that file, or set proxy.tools.maven to false",
             )

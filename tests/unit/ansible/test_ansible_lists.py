@@ -29,6 +29,7 @@ def inventory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def role(inventory: Path, host: str, facts: Facts, monkeypatch: pytest.MonkeyPatch, *, write: bool = True) -> Done:
     monkeypatch.setattr(components, "gather", lambda *_, **__: facts)
+    monkeypatch.setattr(components, "with_occupants", lambda *_: facts)
     on_host = HostComponents(lambda: load_inventory(inventory), host, Mock(), Mock())
     return on_host.apply(["limits"], write=write, diff=False, step_timeout=60)
 

@@ -6,7 +6,6 @@ import errno
 import re
 import shutil
 import subprocess
-from contextlib import nullcontext
 from dataclasses import replace
 from importlib.resources import files
 from pathlib import Path
@@ -15,8 +14,7 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl import tasks
-from mesosctl.engine.step import Step
-from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed, firewall
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.firewall import FirewallRule
@@ -24,12 +22,12 @@ from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster, FirewallMode, Role
-from mesosctl.operations.hooks import FirewallsOutsideTheLimit
 from mesosctl.problems import Severity
-from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Command
 from mesosctl.tasks import ports
 from mesosctl.tasks.firewall import closing, edit, opening, rules
+from mesosctl.tasks.safety_checks.check import SurveyedRun
+from mesosctl.tasks.safety_checks.firewall import refusals
 from mesosctl.transport.http import HttpServer
 
 INVENTORY = """\
@@ -235,13 +233,10 @@ def test_a_new_host_needs_the_firewalls_outside_the_limit(is_let_in: bool) -> No
     cluster, new = cluster_of(), "10.0.0.3"
     lines = [f"ufw_rule allow tcp 5050 {anybody} any {anybody} in" for anybody in ("0.0.0.0/0", "::/0")]
     lines += [f"ufw_rule allow tcp 2181 0.0.0.0/0 any {new} in"] * is_let_in
-    run = Mock(cluster=cluster, alive=[cluster.host("a1")], facts={"a1": facts_of()})
-    run.report.hosts = {"a1": None}
-    run.facts_of.return_value = {"m1": facts_of(*UFW, "firewall_added ufw - 5050 ::/0", *lines), "m2": facts_of()}
-    steps = [Step(tasks.stage("configure"), lambda cluster, host, facts: [])]
-    with nullcontext() if is_let_in else pytest.raises(RefusedError, match="firewall of m1 does not admit a1"):
-        FirewallsOutsideTheLimit(run, steps, APPLY, guarded=True)
-    run.facts_of.assert_called_once_with([cluster.host("m1"), cluster.host("m2")])
+    servers = {"m1": facts_of(*UFW, "firewall_added ufw - 5050 ::/0", *lines), "m2": facts_of()}
+    survey = SurveyedRun(cluster=cluster, hosts=[cluster.host("a1")], facts={"a1": facts_of()}, servers=servers)
+    expected = [] if is_let_in else ["the firewall of m1 does not admit a1 yet"]
+    assert [problem.text for problem in refusals(survey)] == expected
 
 
 def test_a_rejected_request_suggests_ssh() -> None:

@@ -13,6 +13,7 @@ from mesosctl.facts.identity import IdentityFacts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model import Role
+from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import identity as record
 from mesosctl.tasks.safety_checks.identity import refusals
 from tests.unit.operations.test_runner import (  # noqa: F401
@@ -58,7 +59,7 @@ def set_up(cluster, before=None, *, with_record=True):
 
 def refused(cluster, machines, accepted=(), **options):
     facts = {host.name: machines.get(host.address, NEW) for host in cluster.hosts}
-    return [(refusal.id, refusal.where) for refusal in refusals(cluster, facts, accepted, **options)]
+    return [(refusal.id, refusal.where) for refusal in refusals(cluster, facts, Accepted(accepted), **options)]
 
 
 @pytest.mark.parametrize("with_record", [True, False])

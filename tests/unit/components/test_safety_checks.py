@@ -19,7 +19,8 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import Tarball
-from mesosctl.operations.workflow import refuse
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import safety_checks
 
 ZOOKEEPER, AGENT = frozenset({Role.ZOOKEEPER}), frozenset({Role.AGENT})
@@ -60,7 +61,7 @@ def test_packages_that_would_be_removed() -> None:
     (refusal,) = safety_checks.refusals(cluster(hosts), facts)
     assert (refusal.id, refusal.where) == ("package-removal:containerd.io,docker-ce", "a, c")
     assert refusal.text == "installing docker.io would remove containerd.io, docker-ce"
-    refuse(cluster(hosts), facts, accepted=[refusal.id])
+    refuse(safety_checks.refusals(cluster(hosts), facts), Accepted([refusal.id]))
     more = replace(found, removed=(*found.removed, "docker-compose-plugin"))
     with pytest.raises(RefusedError, match="docker-compose-plugin"):
-        refuse(cluster(hosts), {"a": replace(NEW, packages=more)}, accepted=[refusal.id])
+        refuse(safety_checks.refusals(cluster(hosts), {"a": replace(NEW, packages=more)}), Accepted([refusal.id]))

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts import Facts, assumed
-from mesosctl.facts.ownership import ForeignDirectory, OwnershipFacts
+from mesosctl.facts.ownership import ForeignDirectory
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role, Zookeeper
 from mesosctl.problems import Problem
@@ -335,7 +335,7 @@ def test_a_server_that_is_run_in_another_way_cannot_be_taken_over(process: ZooKe
 def test_a_server_that_was_started_by_hand_can_be_taken_over_where_it_is() -> None:
     process = ZooKeeperProcess("7", "session-3.scope", "2181", "/opt/zookeeper/conf/zoo.cfg", DATA)
     occupants = (ForeignDirectory(service="zookeeper", path=DATA, key="zookeeper.data_dir", data=("version-2",)),)
-    facts = replace(theirs(processes=(process,)), ownership=OwnershipFacts(occupants=occupants))
+    facts = replace(theirs(processes=(process,)), occupants=occupants)
     (refusal,) = found(cluster([1]), {1: facts})
     assert (refusal.id, refusal.may_be_accepted) == ("zookeeper-foreign", True)
     (refusal,) = found(cluster([1], client_port=2182), {1: facts})

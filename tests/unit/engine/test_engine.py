@@ -10,7 +10,6 @@ import subprocess
 import sys
 from collections.abc import Callable
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
@@ -20,18 +19,19 @@ from mesosctl.engine.gather import FactsReader
 from mesosctl.engine.host_program import HostProgram
 from mesosctl.engine.limit import parse
 from mesosctl.engine.rolling import RollingMember, canary, member, order, unsafe
-from mesosctl.engine.run import Run
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts, ListeningPort, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.mask import HIDDEN, Mask
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
-from mesosctl.operations.workflow import execute, refuse
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems.accepted import Accepted
 from mesosctl.report import HostFailure, HostReport, Report, Result, Status
 from mesosctl.resources.program import PLAN
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Service
+from mesosctl.tasks import safety_checks
 from mesosctl.transport import TransportError
 
 
@@ -272,19 +272,12 @@ class TestRefusals:
 
     def test_a_refusal_names_the_safe_way_and_the_override(self, tmp_path: Path) -> None:
         with pytest.raises(RefusedError, match="nothing was changed") as caught:
-            refuse(*self.refusing(tmp_path))
+            refuse(safety_checks.refusals(*self.refusing(tmp_path)))
         assert "Tasks and apps keep running" in str(caught.value)
         assert "--accept mesos-quorum-from-one" in str(caught.value)
 
-    def test_a_run_over_some_members_asks_the_others_too(self, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        grown, facts = self.refusing(tmp_path)
-        monkeypatch.setattr(Run, "gather", lambda self: self.facts.update(m2=assumed("debian")))
-        monkeypatch.setattr(Run, "facts_of", lambda self, hosts: {host.name: facts[host.name] for host in hosts[:1]})
-        with pytest.raises(RefusedError, match="one master would become 3"):
-            execute(Run(grown, Mock(), action="plan", hosts=[grown.host("m2")]), [], PLAN)
-
     def test_accepted_changes_are_not_refused(self, tmp_path: Path) -> None:
-        refuse(*self.refusing(tmp_path), accepted=["mesos-quorum-from-one"])
+        refuse(safety_checks.refusals(*self.refusing(tmp_path)), Accepted(["mesos-quorum-from-one"]))
 
     def test_only_what_may_be_accepted_can_be(self, tmp_path: Path) -> None:
         data = DataDirectory(path="/var/lib/zookeeper", snapshots=True, myid="9")
@@ -292,5 +285,5 @@ class TestRefusals:
         its = ZooKeeperFacts(config="read", ours=True, settings=settings, directories={data.path: data})
         facts = {"m1": dataclasses.replace(assumed("debian"), zookeeper=its)}
         with pytest.raises(RefusedError, match="m1: its ZooKeeper has the id 9") as caught:
-            refuse(cluster(tmp_path), facts, accepted=["zookeeper-id"])
+            refuse(safety_checks.refusals(cluster(tmp_path), facts), Accepted(["zookeeper-id"]))
         assert "--accept" not in str(caught.value)

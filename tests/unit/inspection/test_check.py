@@ -291,7 +291,7 @@ class TestSafety:
     """The safety checks of bootstrap, whichever there are."""
 
     def findings(self, monkeypatch: pytest.MonkeyPatch, *refusals: Problem, **changes: Any) -> list[Problem]:
-        monkeypatch.setattr(safety_checks, "refusals", lambda cluster, facts, in_steps: list(refusals))
+        monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: list(refusals))
         everyone = {host.name: replace(GOOD, **changes) for host in HOSTS}
         return [finding for finding in findings(cluster(), everyone, {}) if check_of(finding) == "safety"]
 
@@ -313,7 +313,9 @@ class TestSafety:
         monkeypatch.setattr(
             safety_checks,
             "refusals",
-            lambda cluster, facts, in_steps: [Problem("seen", (), " ".join(sorted(facts)), "x")],
+            lambda cluster, facts, servers, in_steps: [
+                Problem("seen", (), " ".join(sorted({**servers, **facts})), "x")
+            ],
         )
         found = findings(cluster(), {"m2": GOOD}, {}, {"m1": GOOD})
         assert {finding.where for finding in found} == {"m2", ""}

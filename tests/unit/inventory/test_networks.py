@@ -6,6 +6,7 @@ import json
 import os
 import socket
 from dataclasses import replace
+from ipaddress import IPv4Network
 from pathlib import Path
 
 import pytest
@@ -24,7 +25,15 @@ from mesosctl.tasks import safety_checks
 from mesosctl.tasks.docker import bridge
 from mesosctl.transport.endpoint import Endpoints
 
-LINK = "route 10.0.0.0/24 dev eth0 proto kernel scope link"
+
+def route(destination: str, device: str, *, via_gateway: bool = False) -> str:
+    """The line that a host prints for an entry of /proc/net/route."""
+    parsed = IPv4Network(destination)
+    address, mask = (part.packed[::-1].hex().upper() for part in (parsed.network_address, parsed.netmask))
+    return f"route {device} {address} {mask} {'0003' if via_gateway else '0001'}"
+
+
+LINK = route("10.0.0.0/24", "eth0")
 
 
 def loaded(folder: Path, *hosts: str, more: str = "") -> Cluster:
@@ -38,7 +47,7 @@ def loaded(folder: Path, *hosts: str, more: str = "") -> Cluster:
 def told(*lines: str, running: bool = False, daemon_json: str | None = None) -> Facts:
     """The facts of a host whose program has printed these lines."""
     answer = PrintedValues("n")
-    for line in ("address 127.0.0.1", "address 10.0.0.2", "route default via 10.0.0.1 dev eth0", *lines):
+    for line in ("address 127.0.0.1", "address 10.0.0.2", route("0.0.0.0/0", "eth0", via_gateway=True), *lines):
         answer.line(f"n {line}")
     facts = replace(network.read(answer), daemon_json=daemon_json)
     return replace(assumed("debian"), network=facts, docker_engine=DockerFacts(running=running))
@@ -110,20 +119,20 @@ def test_zookeeper_needs_a_name_that_resolves_to_its_host(addresses: str, is_ref
     [
         ("10.0.0.1", [LINK], None),
         ("172.17.5.5", [LINK], "172.18.0.1/16"),
-        ("172.17.5.5", ["route 172.17.5.0/24 dev eth0 scope link"], None),
-        ("172.17.5.5", ["route 172.16.0.0/12 via 10.0.0.1 dev eth0"], "192.168.0.1/20"),
+        ("172.17.5.5", [route("172.17.5.0/24", "eth0")], None),
+        ("172.17.5.5", [route("172.16.0.0/12", "eth0", via_gateway=True)], "192.168.0.1/20"),
         (
             "172.17.5.5",
-            ["route 128.0.0.0/1 via 10.0.0.1 dev tun0"],
+            [route("128.0.0.0/1", "tun0", via_gateway=True)],
             "172.18.0.1/16",
         ),
-        ("172.18.5.5", ["route 172.17.0.0/24 dev eth0 scope link"], "172.19.0.1/16"),
+        ("172.18.5.5", [route("172.17.0.0/24", "eth0")], "172.19.0.1/16"),
         (
             "10.0.0.1",
             ["connections 0 0 [::ffff:10.0.0.2]:22 [::ffff:172.17.9.9]:4711", "peer 172.18.0.53"],
             "172.19.0.1/16",
         ),
-        ("172.17.5.5", ["route 172.17.0.0/16 dev docker0 scope link linkdown"], "172.18.0.1/16"),
+        ("172.17.5.5", [route("172.17.0.0/16", "docker0")], "172.18.0.1/16"),
         ("172.17.5.5", ["bridge_flags 1"], None),
     ],
 )
@@ -140,7 +149,7 @@ def test_the_operators_bridge_is_refused_rather_than_changed() -> None:
 
 
 def test_a_running_engine_is_left_alone() -> None:
-    cluster, facts = agent_of("172.17.5.5"), told("route 172.17.0.0/16 dev docker0 scope link", running=True)
+    cluster, facts = agent_of("172.17.5.5"), told(route("172.17.0.0/16", "docker0"), running=True)
     assert (bridge.resources(cluster, facts), refused(cluster, facts)) == ([], [])
     assert list(bridge.hidden(cluster, facts).values()) == [["m (172.17.5.5)"]]
 

@@ -12,6 +12,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
 from mesosctl.operations.restore import RestorePlan, check_lost
+from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, InstanceTask, Reservation, TaskAgent, VolumeRecord
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
@@ -132,13 +133,19 @@ def test_each_loss_has_to_be_accepted() -> None:
     with pytest.raises(
         RefusedError, match=r"/new, /web\n.*--accept lost-apps\n.*quota of dev\n.*--accept lost-settings"
     ):
-        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), (), "yesterday")
+        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), Accepted(), "yesterday")
     with pytest.raises(RefusedError, match="quota of dev"):
-        check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), ("lost-apps",), "yesterday")
+        check_lost(
+            RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), Accepted(("lost-apps",)), "yesterday"
+        )
     check_lost(
-        RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), ("lost-apps", "lost-settings"), "yesterday"
+        RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]),
+        Accepted(("lost-apps", "lost-settings")),
+        "yesterday",
     )
-    check_lost(RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[]), (), "yesterday")
+    check_lost(
+        RestorePlan(resumed=False, others=[], lost=trees.Lost((), ()), empty_volumes=[]), Accepted(), "yesterday"
+    )
 
 
 def test_trees_of_others_are_never_replaced() -> None:

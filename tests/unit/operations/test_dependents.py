@@ -19,6 +19,7 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import after
 from mesosctl.operations.runner import perform
 from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.problems.accepted import Accepted
 from mesosctl.security import vault
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_workload import APPS, FakeWorkload
@@ -56,7 +57,7 @@ class Change(Operation):
 def run(operation, accepted=()):
     """Returns the warnings."""
     cluster = load_inventory(Path("inventory.yaml"))
-    context = Context(cluster=cluster, limit=parse((), cluster, ()), accepted=accepted)
+    context = Context(cluster=cluster, limit=parse((), cluster, ()), accepted=Accepted(accepted))
     context.events.warn = (warnings := []).append
     perform(operation, context, yes=True)
     return warnings
@@ -137,14 +138,14 @@ def test_an_app_that_the_plan_names_may_stop(workload):
     assert run(Change(lambda: workload.stop("/db"), Impact(interrupted=["/db"]))) == []
 
 
-@pytest.mark.parametrize("agent", ["lost", "unreachable", "stopped", "accepted"])
+@pytest.mark.parametrize("agent", ["lost", "unreachable", "stopped"])
 def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
     host = workload.hosts["a1"]
     host.is_up = agent != "unreachable"
     if agent == "stopped":
         host.facts = dataclasses.replace(host.facts, running=frozenset())
     operation = Change(lambda: workload.stop("/db"), lost=["a1"] if agent == "lost" else [])
-    assert run(operation, ["agent-work-dir"] if agent == "accepted" else []) == []
+    assert run(operation) == []
 
 
 def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):  # noqa: F811

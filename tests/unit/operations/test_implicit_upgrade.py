@@ -33,7 +33,7 @@ def hosts(cli, former, monkeypatch):  # noqa: F811
     monkeypatch.setattr("mesosctl.distribution.tarball.ensure", Mock())
     monkeypatch.setattr(status, "gather", lambda run: Mock(hosts=[HostStatus(host=host.name) for host in run.hosts]))
     monkeypatch.setattr(steps, "beyond_versions", Mock(return_value=[]))
-    monkeypatch.setattr("mesosctl.tasks.safety_checks.refusals", lambda *_, **__: [])
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.judge", lambda *_, **__: [])
     declare("3.8.4", "a")
     cli("bootstrap -y")
     for name in SERVERS:

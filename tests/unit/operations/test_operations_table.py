@@ -52,6 +52,7 @@ from mesosctl.operations.events import Events
 from mesosctl.operations.upgrade import forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
+from mesosctl.problems.accepted import Accepted
 from mesosctl.transport.http import HttpAnswer
 from tests.unit.cli.test_dry_run import commands
 from tests.unit.expected_files import assert_same
@@ -103,6 +104,7 @@ def planned(operation, plan=None, *, is_answering=True):
     def prepare(workload, patch):
         workload.is_answering = is_answering
         patch.setattr(operation, "plan", lambda self, context: plan or Plan())
+        patch.setattr(operation, "check", Operation.check)
 
     return prepare
 
@@ -256,7 +258,7 @@ class Bench:
             accepted = list(dict.fromkeys(re.findall(r"--accept (\S+)", str(refusal))))
             if not accepted:
                 raise
-            warnings, failure = self._attempt(operation, dataclasses.replace(context, accepted=accepted))
+            warnings, failure = self._attempt(operation, dataclasses.replace(context, accepted=Accepted(accepted)))
         needed = ", ".join(f"`{id}`" for id in accepted)
         answered_for = re.findall(r"^  - (\S+):", failure, re.MULTILINE)
         if not answered_for:

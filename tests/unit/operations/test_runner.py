@@ -117,7 +117,7 @@ def test_an_operation_that_finds_the_cluster_locked_changes_nothing(line, holder
 def test_an_operation_that_a_safety_check_refuses_changes_nothing(line, mesosctl, hosts, master, monkeypatch):
     prepare(line)
     before = control_machine()
-    monkeypatch.setattr(safety_checks, "refusals", lambda *_, **__: [DANGER])
+    monkeypatch.setattr(safety_checks, "judge", lambda *_, **__: [DANGER])
     assert "[danger]" in mesosctl(line, 4).err
     assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], [])
 

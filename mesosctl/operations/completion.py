@@ -1,0 +1,62 @@
+"""Completes a cluster with what its inventory does not say. The runner and the Ansible roles share this."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Role
+from mesosctl.operations import key_files, secret_key_file
+from mesosctl.security import users, vault
+from mesosctl.tasks.marathon import secret_keys
+from mesosctl.tasks.mesos import logins, shared_login
+from mesosctl.tasks.safety_checks.check import SurveyedRun
+from mesosctl.tasks.settle import settled
+from mesosctl.tasks.zookeeper import tls
+
+_CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
+"""The components that write certificates, passwords and the way to ZooKeeper."""
+
+
+def completed(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
+    """Return the cluster with what its hosts know about it. Plans and checks see only this one. Changes nothing."""
+    return logins.with_users_of_servers(settled(cluster, facts), facts)
+
+
+def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True) -> Cluster:
+    """Return the cluster with the keys and the software that installing these components takes.
+
+    The checks must have passed. With `store`, this machine keeps whatever is generated, before any host gets it.
+    """
+    cluster, facts = survey.cluster, survey.all_facts
+    configures = not _CONFIGURED.isdisjoint(components)
+    if store and "zookeeper_package" in components:
+        from mesosctl.distribution import tarball  # also imports everything that downloads
+
+        tarball.ensure_pinned(cluster, survey.facts)
+    if store and configures and cluster.vault and survey.facts:
+        vault.keep(cluster)
+    if store:
+        users.keep(cluster)
+    if "ssh_keys" in components:
+        cluster = _with_ssh_keys(cluster, facts, store=store, create=makes_ssh_keys)
+    if "mesos_package" in components:
+        from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
+
+        cluster = bundled.ensure(cluster, survey.facts)
+    # TLS and logins change in phases. Whatever is configured must work with the phase that the servers are in.
+    if configures and survey.servers is not None:
+        cluster = tls.as_found(cluster, facts)
+        if cluster.vault and "mesos" in components:
+            cluster = shared_login.as_found(cluster, facts, list(survey.facts))
+    has_marathon = "marathon" in components and any(cluster.host(name).has(Role.MARATHON) for name in survey.facts)
+    return secret_key_file.completed(cluster, facts, store=store, create=has_marathon and secret_keys.are_used(cluster))
+
+
+def _with_ssh_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool) -> Cluster:
+    if create and store:
+        cluster = replace(cluster, keys=key_files.ensure(cluster))
+    elif create and not cluster.keys.operator_public:
+        cluster = replace(cluster, keys=key_files.TO_BE_MADE)
+    return replace(cluster, keys=key_files.shared(cluster, facts, store=store))

@@ -1,0 +1,59 @@
+"""The gate that every run of steps passes: it gathers the facts that their checks need, and judges them."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING
+
+from mesosctl.engine.claim_conflicts import with_occupants
+from mesosctl.engine.run import Run
+from mesosctl.engine.step import Step
+from mesosctl.facts.extras import Extra
+from mesosctl.model import Host
+from mesosctl.operations import hooks, package_removals
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems.accepted import Accepted
+from mesosctl.tasks import Effect, safety_checks
+from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
+
+if TYPE_CHECKING:
+    from mesosctl.operations.offline import BundleSource
+
+
+def checks_of(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:
+    return safety_checks.protecting(
+        {(name, Effect.REMOVE if revert else step.effect) for step in steps for name in step.stage.components}
+    )
+
+
+def admit(
+    run: Run,
+    steps: Sequence[Step],
+    *,
+    revert: bool,
+    servers: Sequence[Host],
+    accepted: Accepted,
+    source: BundleSource | None,
+) -> SurveyedRun:
+    """Raise RefusedError unless the run's hosts may take these steps. Returns what the checks have seen.
+
+    `servers` are those outside the run. No host is asked for anything that the operation's survey still has.
+    """
+    checks = checks_of(steps, revert=revert)
+    needs = {extra for check in checks for extra in check.needs}
+    run.gather()
+    if source and not revert:
+        source.gather_packages(run, steps)
+    if Extra.PACKAGES in needs:
+        run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+    if Extra.OCCUPANTS in needs:
+        run.gather_extra(Extra.OCCUPANTS, with_occupants)
+    survey = SurveyedRun(
+        cluster=run.cluster,
+        hosts=run.hosts,
+        facts={host.name: run.facts[host.name] for host in run.alive},
+        servers=run.facts_of(servers),
+        changes_members=hooks.changes_members(run, steps),
+    )
+    refuse(safety_checks.judge(checks, survey), accepted)
+    return survey
