@@ -100,10 +100,13 @@ class CommandExecutor:
         assert self._life is not None
         self._life.started(container_status, data, labels)
 
-    def failed(self, problem: str) -> None:
-        """See TaskLife."""
+    def failed(self, problem: str, *, may_have_started: bool = False) -> None:
+        """See TaskLife. Marathon concludes from the reason whether a volume is untouched."""
         assert self._life is not None
-        self._life.failed(problem)
+        if may_have_started:
+            self._life.failed(problem, TaskStatus.Reason.REASON_EXECUTOR_TERMINATED)
+        else:
+            self._life.failed(problem)
         self._stop_if_orphaned()
 
     def exited(self, status: int, message: str | None = None, limitation: TaskStatus.Reason | None = None) -> None:

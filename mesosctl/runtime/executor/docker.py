@@ -58,7 +58,8 @@ class DockerProcess:
                 request, lambda about: self._executor.started(about.container_status, about.data, about.labels), secrets
             )
         except EngineError as error:
-            self._executor.failed(str(error))
+            # An engine that stops answering, instead of refusing, may have started the container.
+            self._executor.failed(str(error), may_have_started=not error.status)
         else:
             self._executor.exited(ended.status, ended.message, ended.reason)
 

@@ -179,8 +179,8 @@ def test_an_instance_returns_to_its_original_after_launches_that_started_no_proc
     site = ready_to_switch()
     original = only(site).reservation
     switch(site, view(site))
-    for _ in range(2):
-        end_launch_on_copy(site, TaskState.TASK_FAILED, TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED)
+    end_launch_on_copy(site, TaskState.TASK_FAILED, TaskStatus.Reason.REASON_COMMAND_EXECUTOR_FAILED)
+    end_launch_on_copy(site, TaskState.TASK_FAILED, TaskStatus.Reason.REASON_CONTAINER_LAUNCH_FAILED)
     site = next_leader(site)
     assert (view(site).awaits_first_start, view(site).launch_error) == (True, "Failed to pull image")
     site.marathon.residents.cancel(only(site))
