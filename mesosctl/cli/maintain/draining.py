@@ -125,12 +125,12 @@ def _show_upgrade(plan: Update, session: Session) -> None:
     if not (upgrade := plan.upgrade):
         return
     say = session.warn if session.options.for_programs else session.say  # the document has no versions
-    say("\nThis also changes the version of the cluster. The previous one will be kept for `mesosctl rollback`.")
+    say("\nThis also changes the version of the cluster, without a canary and without a rollback.")
     for line in versions.forward(session.cluster, upgrade.dry_run, upgrade.before, {}):
         say(line)
     if upgrade.finalizes_earlier:
         say(versions.FINALIZES_EARLIER)
-    say("Services will restart one at a time, without a canary. To have one, first run: mesosctl upgrade")
+    say("Services will restart one at a time. To have both, first run: mesosctl upgrade")
 
 
 def _show_workloads(plan: Departure) -> None:
