@@ -21,6 +21,7 @@ SECONDS = 1800.0
 # Files may vanish while the task runs, so the exit status of du means nothing.
 USED = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
 FREE = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
+# Unlike the agent, Docker's client finds the login for Docker Hub under only one of its names.
 PULL = """\
 export DOCKER_HOST=unix://{socket}
 ! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
@@ -28,9 +29,9 @@ folder=$(mktemp -d) || exit
 trap 'rm -r "$folder"' EXIT
 logins={logins}
 case $logins in
-/*) ln -s "$logins" "$folder/config.json" ;;
-*) printf %s "$logins" >"$folder/config.json" ;;
-esac
+/*) cat "$logins" ;;
+*) printf %s "$logins" ;;
+esac | sed -E 's#"(index[.]|registry-1[.])?docker[.]io"#"https://index.docker.io/v1/"#' >"$folder/config.json"
 docker --config "$folder" pull --quiet -- {image} </dev/null"""
 
 
