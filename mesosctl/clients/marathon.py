@@ -31,7 +31,7 @@ from mesosctl.clients.answers import (
 from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, failure
 from mesosctl.errors import MesosctlError
 from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers import verdict
+from mesosctl.marathon_model.answers import ports, verdict
 from mesosctl.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
@@ -175,6 +175,11 @@ class MarathonClient:
     def overview(self, id: str) -> AppOverview | None:
         """None from Apache's Marathon and our releases before 0.4."""
         return self._get_if_served(AppOverview, "/v2/overview", id)
+
+    def ports(self, id: str) -> Sequence[ports.AppPort]:
+        """Empty from Apache's Marathon and our releases before 0.5."""
+        listed = self._get_if_served(ports.PortList, ports.PATH, id)
+        return listed.ports if listed else ()
 
     def routes(self, id: str) -> RoutesAnswer | None:
         """None if this Marathon knows of no ingress."""

@@ -27,6 +27,7 @@ from mesosctl.text import SHOWN
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
 """Causes of waiting that one more agent may remove."""
 _OWN_FAULTS = (
+    "port-closed",
     *("constraint", "resources", "ports", "role", "gpus-reserved", "secret", "set-aside"),
     *(UrlReason.BAD_LABEL, UrlReason.TAKEN, UrlReason.PORT_NOT_ALLOWED, UrlReason.OTHER_GROUP),
     *(UrlReason.NO_HTTPS, UrlReason.NO_TASKS, UrlReason.TASKS_UNREACHABLE),

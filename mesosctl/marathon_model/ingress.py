@@ -47,6 +47,8 @@ class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a service port is public only if the port's own labels ask for that."""
     has_proxies: bool = False
     """Whether it trusts load balancers in front of it, which may end TLS."""
+    certified: tuple[str, ...] | None = None
+    """The names of its certificates, with wildcards; None if they are unknown, or ordered as needed."""
     is_reported: bool = False
     """Whether these are the real settings. If not, the ingress may have groups that are not listed."""
 

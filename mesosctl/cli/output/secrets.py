@@ -109,7 +109,8 @@ def secret_document(secret: SecretStatus) -> dict[str, object]:
 
 def _row(secret: SecretStatus) -> tuple[str, ...]:
     users = (f"{id} (old value)" if id in secret.outdated else secret.user(id) for id in secret.used_by)
-    return secret.name, _minute(secret.changed_at), secret.changed_by or "-", ", ".join(users)
+    changed = _minute(secret.changed_at) + (" (rolled back)" if secret.rolled_back else "")
+    return secret.name, changed, secret.changed_by or "-", ", ".join(users)
 
 
 def _minute(time: str) -> str:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from mesosctl.clients.answers import Spec
@@ -16,6 +16,7 @@ from mesosctl.clients.specs import is_pod
 from mesosctl.clients.state import AppState, Instance, TaskFailure
 from mesosctl.inspection.apps.waiting import DeploymentError, Snapshot
 from mesosctl.marathon_model.answers.diagnosis import AppStatus, Symptom, SymptomKind, WaitsFor
+from mesosctl.marathon_model.answers.ports import AppPort
 from mesosctl.marathon_model.answers.release import ReleaseFailure, release_failure
 from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 
@@ -49,11 +50,13 @@ class Judgement:
         patience: float,
         *,
         known_unserved: Collection[str] = (),
+        awaited_ports: Callable[[AppState], Sequence[AppPort]] = lambda app: (),
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self._definitions = definitions
         self._patience = patience
         self._known_unserved = known_unserved
+        self._awaited_ports = awaited_ports
         self._observer = _SymptomObserver(definitions, clock)
 
     def check(self, snapshot: Snapshot) -> None:
@@ -68,6 +71,7 @@ class Judgement:
             symptoms = observed[id] if measured is None else measured
             if not self.unserved(app):
                 symptoms = tuple(symptom for symptom in symptoms if symptom.kind != SymptomKind.NOT_SERVED)
+            symptoms += tuple(port.symptom for port in self._awaited_ports(app) if port.symptom)
             checks = _health_checks(self._definitions.get(id, {}))
             grace = max((check.get("gracePeriodSeconds") or 0 for check in checks), default=0)
             if failure := release_failure(symptoms, patience=self._patience, since=snapshot.begun, grace=grace):

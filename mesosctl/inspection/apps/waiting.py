@@ -13,6 +13,7 @@ from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import STATE, Deployment, MarathonClient
 from mesosctl.clients.state import AppState, TaskFailure, states
 from mesosctl.errors import MesosctlError
+from mesosctl.marathon_model.answers.ports import AppPort
 from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.transport import TransportError
 
@@ -98,6 +99,8 @@ class WaitGoal:
     """These tasks have been replaced."""
     unserved: Callable[[AppState], Sequence[AppUrl]] = field(default=lambda app: ())
     """It returns no URL for any app."""
+    awaited_ports: Callable[[AppState], Sequence[AppPort]] = field(default=lambda app: ())
+    """Likewise."""
 
     def awaited_urls(self, app: AppState) -> list[AppUrl]:
         """An ingress that has yet to catch up is always waited for."""
@@ -143,7 +146,7 @@ def snapshots(
 
 def _has_settled(snapshot: Snapshot, goal: WaitGoal, *, is_steady: bool) -> bool:
     apps = snapshot.apps.values()
-    if any(map(goal.awaited_urls, apps)):
+    if any(goal.awaited_urls(app) or goal.awaited_ports(app) for app in apps):
         return False
     return not goal.steady or (is_steady and not any(app.crash_loop for app in apps))
 
@@ -234,6 +237,7 @@ def _shortfall(snapshot: Snapshot, ids: Collection[str], goal: WaitGoal) -> str:
                 lines.append(f"  {crashes}")
         else:
             lines += [f"{id} is not served at {url.url or 'its port'}: {url.message}" for url in goal.awaited_urls(app)]
+            lines += [f"{id} is not served: {port.symptom.reason}" for port in goal.awaited_ports(app) if port.symptom]
     return "\n  ".join(lines) or "the deployment is not complete"
 
 

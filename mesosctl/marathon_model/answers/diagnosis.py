@@ -18,7 +18,7 @@ class AppStatus(StrEnum):
     WAITING = "waiting"
     UNHEALTHY = "unhealthy"
     UNSERVED = "unserved"
-    """It runs, but the ingress does not serve a URL that its labels ask for."""
+    """It runs, but the ingress does not serve a URL that its labels ask for, or nothing listens behind its VIP."""
 
 
 TROUBLED = (AppStatus.FAILING, AppStatus.WAITING, AppStatus.UNHEALTHY, AppStatus.UNSERVED)

@@ -30,6 +30,8 @@ class SecretStatus(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     """The apps and pods that run, and whose tasks all have the current value."""
     previous: PreviousValue | None = None
     """None for a secret's first value, and from releases before 0.4."""
+    rolled_back: bool = False
+    """Whether it has returned to an earlier value, and has not been set since."""
     jobs: dict[str, str] = {}
     """The ids of the jobs in `used_by`, by their paths there."""
 

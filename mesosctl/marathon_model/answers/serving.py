@@ -139,6 +139,9 @@ class IngressReport(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
     faults: dict[str, tuple[RouteFault, ...]] = {}
     uncertified: frozenset[_Text] = frozenset()
     """Host names for which it has no certificate, and will not order one."""
+    certified: tuple[_Text, ...] | None = None
+    """The names of its certificates, with wildcards, for the verdict on a new name. None without HTTPS, before 0.5, and
+    if it orders certificates."""
     failed_orders: dict[_Text, _Text] = {}
     """Why the last order from the ACME server has failed, by host name."""
     refusal: _Text = ""

@@ -141,6 +141,7 @@ class WarningCode(StrEnum):
     NAME = "name"
     """A DNS name or a VIP is not served."""
     OLD_SECRET = "old-secret"
+    SECRET_ROLLED_BACK = "secret-rolled-back"
     GRACE_EXCEEDED = "grace-exceeded"
     """Since the last change, a task had to be killed because it did not stop in time."""
     UNCOVERED_VOLUME = "uncovered-volume"

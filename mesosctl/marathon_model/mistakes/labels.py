@@ -63,6 +63,7 @@ def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Noti
         if ingress and ingress.serves(route):
             yield from _service_port(spec, route, ingress)
             yield from _https(route, ingress)
+            yield from _uncertified(route, ingress)
     if ingress:
         yield from _unpublished(exposed.routes, ingress)
 
@@ -249,6 +250,17 @@ def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
     if route.hsts:
         field = _field(f"HAPROXY_{route.index}_USE_HSTS")
         yield Notice(Code.NO_EFFECT, field, "is ignored: the ingress has no certificate", fix)
+
+
+def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    if ingress.certified is None:
+        return
+    for name in route.hosts:
+        is_address = name.replace(".", "").isdigit()
+        if not is_address and {name, f"*.{name.partition('.')[2]}"}.isdisjoint(ingress.certified):
+            message = f"has {name}, which no certificate of the ingress covers, so clients would refuse HTTPS"
+            fix = "add it to ingress.domains, and run bootstrap"
+            yield Notice(Code.NO_EFFECT, _field(f"HAPROXY_{route.index}_VHOST"), message, fix)
 
 
 def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:

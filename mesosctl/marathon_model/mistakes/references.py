@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from itertools import islice
 
 from mesosctl.marathon_model.answers.verdict import Code
-from mesosctl.marathon_model.app import App, AppVolume
+from mesosctl.marathon_model.app import App, AppVolume, PortMapping
 from mesosctl.marathon_model.group import Group, RunSpec, find_group, find_spec, parent
 from mesosctl.marathon_model.mistakes.notice import Notice, did_you_mean
 from mesosctl.marathon_model.mistakes.vocabulary import closest
@@ -21,6 +21,7 @@ _IN_IMAGE = re.compile(r"\$\{[^}]*\}|\$\([^)]*\)|\$\w+|\{\{.*?\}\}")
 """No image's name can contain a variable of a shell, or of a template such as Helm's."""
 _OF_EVERY_TASK = re.compile(r"PORT|HOST\Z|MARATHON_|MESOS_")
 _ARCHIVE = re.compile(r"\.(zip|tar|tgz|tbz2|txz|gz|bz2|xz)\b")
+_IF_A_JOB = "no app can wait for a job: if it is one, run it first with mesosctl job run"
 _LONGEST_WORD = 500
 """Characters that are searched for a variable."""
 _MOST_CANDIDATES = 200
@@ -39,6 +40,7 @@ def dangling(spec: RunSpec, root: Group) -> Iterator[Notice]:
         yield from _port_variables(spec)
         yield from _placeholders(spec)
         yield from _image_placeholder(spec)
+        yield from _check_ports(spec)
         yield from _dependencies(spec, root)
 
 
@@ -139,6 +141,23 @@ def _image_placeholder(app: App) -> Iterator[Notice]:
         message = f"cannot be pulled: {match[0]} is not substituted"
         fix = "write the value, or substitute it first, with envsubst or sed"
         yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", message, fix)
+    elif docker and docker.image.endswith((":", "@", "/")):
+        fix = "complete it; if a variable should have done so, that variable is empty"
+        yield Notice(Code.UNKNOWN_REFERENCE, "/container/docker/image", f"is incomplete: {docker.image}", fix)
+
+
+def _check_ports(app: App) -> Iterator[Notice]:
+    """In Kubernetes a check's `port` is the container's. For a check that Marathon runs, it is one of the agent."""
+    if app.network != "container/bridge":
+        return
+    mappings = [port for port in app.ports if isinstance(port, PortMapping)]
+    inside = [port.containerPort for port in mappings]
+    for index, check in enumerate(app.healthChecks):
+        is_published = any(port.hostPort == check.port for port in mappings)
+        if check.protocol in ("HTTP", "HTTPS", "TCP") and check.port and check.port in inside and not is_published:
+            message = f"checks port {check.port} of the agent, not that of the container"
+            fix = f"replace it with portIndex: {inside.index(check.port)}"
+            yield Notice(Code.UNKNOWN_REFERENCE, f"/healthChecks({index})/port", message, fix)
 
 
 def _dependencies(app: App, root: Group) -> Iterator[Notice]:
@@ -147,7 +166,7 @@ def _dependencies(app: App, root: Group) -> Iterator[Notice]:
             near = _similar_id(id, app, root)
             code = Code.UNKNOWN_REFERENCE if near else Code.NO_EFFECT
             message = f"lists {id}, which does not exist, so the app does not wait for it"
-            yield Notice(code, "/dependencies", message, did_you_mean(near, ""), near)
+            yield Notice(code, "/dependencies", message, did_you_mean(near, _IF_A_JOB), near)
 
 
 def _similar_id(id: str, app: App, root: Group) -> str | None:

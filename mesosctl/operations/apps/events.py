@@ -10,6 +10,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
+from mesosctl.marathon_model.answers.status import WarningCode
 from mesosctl.operations.apps.jobs import JobApplied
 from mesosctl.operations.apps.secret_undo import SecretRollback
 
@@ -109,7 +110,8 @@ class AppReport:
     def works(self) -> bool:
         """Whether it is known to run, and to be served at every URL that it asks for."""
         is_unconfirmed = any(url.required for url in self.access.unconfirmed)
-        return not (self.doubts or self.access.unserved or is_unconfirmed)
+        lacks_certificate = any(warning.code == WarningCode.NO_CERTIFICATE for warning in self.access.warnings)
+        return not (self.doubts or self.access.unserved or is_unconfirmed or lacks_certificate)
 
 
 @frozen(kw_only=True)

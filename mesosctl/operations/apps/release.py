@@ -6,12 +6,14 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from mesosctl.clients import specs
+from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps import waiting
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_kept_now
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
+from mesosctl.marathon_model.answers.ports import PORT_CLOSED
 from mesosctl.operations.apps.admission import known_unserved, lost_fields
 from mesosctl.operations.apps.events import (
     Advice,
@@ -27,7 +29,6 @@ from mesosctl.operations.apps.events import (
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
 from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, patiently
-from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
 
 _RESULTS = {
@@ -73,6 +74,7 @@ class AppsRelease:
 
     def deploy(self) -> None:
         """Raises MesosctlError, which says what has been rolled back."""
+        self.tracker.ports.note_open([change.id for change in self._plan.of_kind(ChangeKind.UPDATE)])
         try:
             with self._sending():
                 self._requests.prepare()
@@ -93,7 +95,7 @@ class AppsRelease:
         awaited = {
             id: unchanged[id]
             for id, app in waiting.look(self._connection.marathon, unchanged).items()
-            if id in always_reported or app.deployments or app.crash_loop or not app.ready or goal.awaited_urls(app)
+            if id in always_reported or _is_unsettled(app) or goal.awaited_urls(app)
         }
         if not awaited:
             return
@@ -141,9 +143,8 @@ class AppsRelease:
 
     def _rolled_back(self, cause: MesosctlError) -> MesosctlError:
         """Roll back. Returns the error that ends the command."""
-        requests = self._requests
+        requests, secrets = self._requests, self._plan.secret_undo.kept()
         try:
-            secrets = patiently(lambda: self._plan.secret_undo.apply(self._connection.marathon))
             patiently(requests.roll_back)
             self._emit(RollbackBegan(results=dict(requests.results), secrets=secrets))
             reports = self._await_rollback() if self._options.wait else ()
@@ -152,7 +153,7 @@ class AppsRelease:
             self._emit(RollbackEnded(is_complete=False))
             return incomplete_rollback(self._connection, cause, error)
         is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
-        self._emit(RollbackEnded(is_complete=is_complete and are_restored(secrets), reports=reports))
+        self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
         summaries = {
             report.id: f": {report.state.summary}" for report in reports if report.state and report.state.wanted
         }
@@ -207,10 +208,6 @@ class AppsRelease:
         return "Run the command again to follow it." + (f" To roll back:{commands}" if commands else "")
 
 
-def are_restored(secrets: Sequence[SecretRollback]) -> bool:
-    return all(secret.fate is SecretFate.RESTORED for secret in secrets)
-
-
 def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlError:
     """The error of a failed release, with a line for each thing that was taken back."""
     is_timeout = isinstance(cause, DeploymentError) and not isinstance(cause, ReleaseFailed)
@@ -221,6 +218,11 @@ def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlEr
 def incomplete_rollback(connection: ClusterConnection, cause: MesosctlError, error: MesosctlError) -> MesosctlError:
     what = f"{cause.what}\n  the rollback did not complete: {error.what}"
     return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.command('list')}")
+
+
+def _is_unsettled(app: AppState) -> bool:
+    has_dead_vip = app.diagnosis and app.diagnosis.cause == PORT_CLOSED
+    return bool(app.deployments or app.crash_loop or not app.ready or has_dead_vip)
 
 
 def _starts_new_code(change: SpecChange) -> bool:

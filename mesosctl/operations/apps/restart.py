@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from mesosctl.clients import specs
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
+from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -27,7 +28,7 @@ from mesosctl.operations.apps.events import (
     RollbackResult,
 )
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
-from mesosctl.operations.apps.release import are_restored, completed_rollback, incomplete_rollback
+from mesosctl.operations.apps.release import completed_rollback, incomplete_rollback
 from mesosctl.operations.apps.release_requests import patiently
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
@@ -63,6 +64,7 @@ class RestartApp(MarathonOperation[RestartPlan, AppEvent, AppsOutcome]):
     def apply(self, plan: RestartPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes
         tracker = DeploymentTracker(connection, emit, self.options, known_unserved=plan.known_unserved)
+        tracker.ports.note_open([change.id])
         deployment = specs.restart(connection.marathon, change.before, force=self.force)
         has_instances = specs.instances_of(change.before) > 0
         try:
@@ -81,7 +83,10 @@ def _undone(
     """Undo a restart as far as possible. Returns the error that ends the command."""
     (change,), connection = plan.changes, tracker.connection
     try:
-        secrets = patiently(lambda: plan.secret_undo.apply(connection.marathon))
+        if _has_run(tracker.last.apps.get(change.id)):
+            secrets = patiently(lambda: plan.secret_undo.apply(connection.marathon))
+        else:
+            secrets = plan.secret_undo.kept()
         undoing = patiently(lambda: _undo(connection.marathon, change, restart, secrets))
         tracker.emit(RollbackBegan(results={change.id: RollbackResult.RESTORED} if undoing else {}, secrets=secrets))
         if undoing:
@@ -93,12 +98,22 @@ def _undone(
         tracker.emit(RollbackEnded(is_complete=False))
         return incomplete_rollback(connection, cause, error)
     if undoing:
-        tracker.emit(RollbackEnded(is_complete=are_restored(secrets), reports=tracker.rolled_back_states()))
+        is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
+        tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.rolled_back_states()))
         result = f"{change.id} is rolled back: {tracker.last.apps[change.id].summary}"
     else:
         tracker.emit(RollbackEnded(is_complete=False))
         result = f"{change.id} cannot be rolled back: its previous instances have already been replaced"
     return completed_rollback(cause, [*(secret.text for secret in secrets), result])
+
+
+def _has_run(app: AppState | None) -> bool:
+    """Whether a new instance's program has started. One that was not placed, or lacked its image, saw no secret."""
+    if app is None or app.diagnosis is None:
+        return False
+    failing = app.diagnosis.failing
+    has_crashed = bool(failing and failing.current) and app.diagnosis.cause != "launch"
+    return has_crashed or app.diagnosis.instances.running > 0
 
 
 def _undo(

@@ -1,7 +1,8 @@
-"""Takes back the changed secrets that a failed release has rolled out.
+"""Rolls back the changed secrets that are to blame for a failed release.
 
 A definition only names its secrets. Returning to the previous definition is therefore not enough: every task that
-starts from then on would still get the value that has just failed.
+starts from then on would still get the value that has just failed. But the previous value may have been revoked or
+leaked. So it returns only if the new one was the release's only change, as in a restart, and a task has run with it.
 """
 
 from __future__ import annotations
@@ -19,6 +20,8 @@ from mesosctl.marathon_model.answers.secrets import SecretStatus
 
 class SecretFate(StrEnum):
     RESTORED = "restored"
+    KEPT = "kept"
+    """The release may have failed for another reason."""
     SHARED = "shared"
     """An app outside the release already runs with the new value, and might not work with the previous one."""
     SUPERSEDED = "superseded"
@@ -39,6 +42,11 @@ class SecretRollback:
         match self.fate:
             case SecretFate.RESTORED:
                 return f"the secret {self.name} is rolled back to its previous value"
+            case SecretFate.KEPT:
+                return (
+                    f"the secret {self.name} keeps its new value; if that is what failed, "
+                    f"run: mesosctl secret rollback {self.name}"
+                )
             case SecretFate.SHARED:
                 return (
                     f"the secret {self.name} was not rolled back, because the new value is in use by "
@@ -61,6 +69,13 @@ class SecretUndo:
         released = frozenset(ids)
         secrets = visible_secrets(marathon) if released else ()
         return cls(ids=released, secrets=tuple(secret for secret in secrets if _on_previous_value(secret, released)))
+
+    def kept(self) -> tuple[SecretRollback, ...]:
+        """The result if the secrets are left as they are."""
+        return tuple(
+            SecretRollback(name=secret.name, fate=SecretFate.KEPT, apps=_on_previous_value(secret, self.ids))
+            for secret in self.secrets
+        )
 
     def apply(self, marathon: MarathonClient) -> tuple[SecretRollback, ...]:
         """Call it before anything is launched again. It may be repeated. Raises MesosctlError."""

@@ -11,6 +11,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.access import access_of
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
+from mesosctl.inspection.apps.required_ports import RequiredPorts
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
 from mesosctl.marathon_model.answers.release import PATIENCE
 from mesosctl.marathon_model.answers.verdict import Finding
@@ -62,6 +63,7 @@ class DeploymentTracker:
         self._asked_for_none = asked_for_none
         self._lost_fields = lost_fields
         self._reports: list[AppReport] = []
+        self.ports = RequiredPorts(connection.marathon)
         self.last = Snapshot({})
         """The latest state that Marathon has shown."""
 
@@ -115,9 +117,11 @@ class DeploymentTracker:
 
         Every release is judged here. Raises DeploymentError, after it has emitted the reason.
         """
-        judgement = self.judgement(definitions)
+        judgement = Judgement(
+            definitions, self.options.patience, known_unserved=self._known_unserved, awaited_ports=self.ports.awaited
+        )
         try:
-            goal = WaitGoal(steady=steady, unserved=judgement.unserved)
+            goal = WaitGoal(steady=steady, unserved=judgement.unserved, awaited_ports=self.ports.awaited)
             self.watch(list(definitions), deployments, title, goal, judgement=judgement)
         except DeploymentReplaced:
             raise
@@ -126,6 +130,7 @@ class DeploymentTracker:
             raise
 
     def judgement(self, definitions: Mapping[str, Spec]) -> Judgement:
+        """Judges definitions that ran before, as in a rollback. A closed port is not held against them."""
         return Judgement(definitions, self.options.patience, known_unserved=self._known_unserved)
 
     def watch(
@@ -179,6 +184,8 @@ class DeploymentTracker:
         )
 
     def _addresses(self, app: AppState) -> tuple[str, ...]:
+        if self.ports.has_only_unused(app.id):
+            return ()
         return tuple(map(self.connection.reachable, app.addresses))
 
     def _doubts(self, app: AppState) -> Iterator[str]:

@@ -65,6 +65,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             asked_for_none=[change.id] if change.asks_for_none else [],
             lost_fields=lost_fields(plan.verdict, plan.accepted),
         )
+        tracker.ports.note_open([change.id])
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
         definition = change.after if plan.whole else {**change.before, **change.after}
         starts_new_code = bool(set(change.fields) - {"instances", "scaling"}) and specs.instances_of(definition) > 0

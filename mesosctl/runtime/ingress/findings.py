@@ -71,6 +71,7 @@ class IngressFindings:
             revisions=revisions,
             faults={key: tuple(of_route) for key, of_route in faults.items()},
             uncertified=frozenset(_uncertified(plan)),
+            certified=tuple(plan.certificates.by_name) if settings.has_https and not settings.acme else None,
             failed_orders=failed_orders,
             refusal=refusal[:_LONGEST_MESSAGE],
         )

@@ -1,4 +1,4 @@
-"""Sends health and readiness checks for the core: one HTTP(S) request or one TCP connection each."""
+"""Sends the checks of health, readiness and ports for the core: one HTTP(S) request or one TCP connection each."""
 
 from __future__ import annotations
 
@@ -19,6 +19,7 @@ from mesosctl.runtime.marathon.fair_share import FairShare
 
 MAX_BODY_BYTES = 10_000
 """Bytes that are read of a readiness check's answer."""
+_HANG_UP_SECONDS = 0.2
 
 Found = Callable[[Probe, ProbeResult], None]
 
@@ -65,7 +66,8 @@ class Prober:
         except TimeoutError:
             result = ProbeResult(connected=False, cause=f"No answer within {probe.timeout:g} s")
         except (OSError, aiohttp.ClientError, ValueError) as error:
-            result = ProbeResult(connected=False, cause=_cause(probe, error))
+            refused = isinstance(error, ConnectionRefusedError)
+            result = ProbeResult(connected=False, cause=_cause(probe, error), refused=refused)
         found(probe, result)
 
     async def _request(self, probe: Probe) -> ProbeResult:
@@ -93,8 +95,20 @@ def _cause(probe: Probe, error: Exception) -> str:
 
 
 async def _connect(probe: Probe) -> ProbeResult:
-    _, writer = await asyncio.open_connection(probe.host, probe.port)
-    writer.close()
+    reader, writer = await asyncio.open_connection(probe.host, probe.port)
+    try:
+        hung_up = probe.purpose is Purpose.PORT and await _hangs_up(reader)
+    finally:
+        writer.close()
     with suppress(OSError):
         await writer.wait_closed()
-    return ProbeResult(connected=True)
+    return ProbeResult(connected=True, hung_up=hung_up)
+
+
+async def _hangs_up(reader: asyncio.StreamReader) -> bool:
+    try:
+        return not await asyncio.wait_for(reader.read(1), _HANG_UP_SECONDS)
+    except TimeoutError:
+        return False
+    except ConnectionError:
+        return True

@@ -11,6 +11,7 @@ from mesosctl.marathon_model import version_text
 from mesosctl.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.marathon_model.answers.release import PATIENCE, release_failure
 from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
+from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
@@ -233,6 +234,7 @@ def test_only_a_grace_period_other_than_the_default_extends_the_patience(grace: 
     launch(world)
     world.clock.advance(seconds - 1)
     assert not failure(world)
+    world.marathon.probed(world.effects.probes[-1], ProbeResult(connected=True))  # its port is open
     world.clock.advance(1)
     assert failure(world) == f"is not healthy after {seconds} s: no health check has passed on a1"
 

@@ -1,6 +1,7 @@
 """`/v2/overview?id=`: how to reach an app or a pod, what it keeps, and all that is wrong with it.
 
 `/v2/overview/usage?id=` is what its instances use. It is apart because the agents measure for a second.
+`/v2/overview/ports?id=` is apart because it makes Marathon connect to the tasks.
 """
 
 from __future__ import annotations
@@ -10,7 +11,8 @@ from collections.abc import Iterator
 
 from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute
+from mesosctl.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute, secret_sources
+from mesosctl.marathon_model.answers import ports
 from mesosctl.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
 from mesosctl.marathon_model.ingress import pod_problems
 from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
@@ -30,7 +32,11 @@ class OverviewRoutes:
         self._names = NameRoutes(context)
 
     def routes(self) -> list[web.RouteDef]:
-        return [web.get("/v2/overview", self.show), web.get("/v2/overview/usage", self.usage)]
+        return [
+            web.get("/v2/overview", self.show),
+            web.get("/v2/overview/usage", self.usage),
+            web.get(ports.PATH, self.ports),
+        ]
 
     async def show(self, request: web.Request) -> web.Response:
         marathon, spec = self._context.marathon, _requested_spec(self._context, request)
@@ -40,6 +46,7 @@ class OverviewRoutes:
             *marathon.serving.warnings(spec),
             *(AppWarning(code=WarningCode.NAME, message=problem) for problem in named.problems),
             *_old_secrets(marathon, spec),
+            *_rolled_back_secrets(marathon, spec),
             *task_warnings(marathon, spec),
         )
         overview = AppOverview(
@@ -50,6 +57,10 @@ class OverviewRoutes:
             warnings=tuple(dict.fromkeys(warnings)),
         )
         return answer(request, overview)
+
+    async def ports(self, request: web.Request) -> web.Response:
+        spec = _requested_spec(self._context, request)
+        return answer(request, ports.PortList(self._context.marathon.ports.of(spec)))
 
     async def usage(self, request: web.Request) -> web.Response:
         context, spec = self._context, _requested_spec(self._context, request)
@@ -97,6 +108,15 @@ def _old_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
         subject = "1 instance still runs" if count == 1 else f"{count} instances still run"
         message = f"{subject} with the old value of the secret {name}"
         yield AppWarning(code=WarningCode.OLD_SECRET, message=message, fix="restart it to use the new value")
+
+
+def _rolled_back_secrets(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
+    """Whoever set the newer value may not have seen the rollback, and may have revoked the one that is back."""
+    for _, name in secret_sources(spec):
+        if (sealed := marathon.secrets.sealed.get(name)) and sealed.is_rollback:
+            message = f"the secret {name} was rolled back to an earlier value"
+            fix = f"set the value that it should have, even if that is the same: mesosctl secret set {name}"
+            yield AppWarning(code=WarningCode.SECRET_ROLLED_BACK, message=message, fix=fix)
 
 
 def _volumes(marathon: Marathon, spec: RunSpec) -> Iterator[InstanceVolume]:

@@ -114,6 +114,7 @@ RIGHTS: dict[str, frozenset[str]] = {
     "GET /v2/ingress": READ | {"ingress"},
     "POST /v2/ingress/reports": ADMIN | {"ingress"},  # for its own host only
     "GET /v2/overview": READ,
+    "GET /v2/overview/ports": READ,
     "GET /v2/overview/usage": READ,  # the master decides, with the same login
     "GET /v2/names": READ | {"names"},
     "GET /v2/logs": READ,  # the master decides, with the same login

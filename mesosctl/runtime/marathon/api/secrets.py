@@ -120,7 +120,7 @@ class SecretRoutes:
         value = self._context.marathon.secrets.previous_value(name)
         if value is None:
             raise ApiError(409, f"Secret '{name}' has no previous value")
-        return self._with_value(request, name, value, uses)
+        return msgspec.structs.replace(self._with_value(request, name, value, uses), is_rollback=True)
 
     def _existing(self, name: str) -> SealedSecret:
         sealed = self._context.marathon.secrets.sealed.get(name)
@@ -173,6 +173,7 @@ class SecretRoutes:
             problem=store.problem(name),
             up_to_date=tuple(sorted(users.up_to_date)),
             previous=previous,
+            rolled_back=sealed.is_rollback,
             jobs={path: path[1:].replace("/", ".") for path in sorted(uses.jobs)},
         )
 

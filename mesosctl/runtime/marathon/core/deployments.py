@@ -13,6 +13,7 @@ from itertools import islice
 from typing import NamedTuple
 
 from mesosctl.marathon_model import (
+    App,
     Group,
     Pod,
     RunSpec,
@@ -130,7 +131,7 @@ class AppTurn(NamedTuple):
     previous_version: str | None
     """None for a new app."""
     waits_for: tuple[str, ...]
-    """Some of the apps that the deployment is working on, unless this is one of them."""
+    """Some of the apps that the deployment is working on, unless this is one of them: its dependencies, if any."""
 
 
 class _Run:
@@ -202,7 +203,9 @@ class Deployments:
         if run is None:
             return None
         before = run.before.get(app_id)
-        others = () if app_id in run.busy else tuple(islice(run.busy, _MAX_NAMED))
+        after = run.after.get(app_id)
+        needed = [id for id in after.dependencies if id in run.busy] if isinstance(after, App) else []
+        others = () if app_id in run.busy else tuple(islice(needed or run.busy, _MAX_NAMED))
         return AppTurn(run.deployment, before.version if before else None, others)
 
     def add(self, deployment: Deployment) -> None:

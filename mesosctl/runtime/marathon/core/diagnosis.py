@@ -18,6 +18,7 @@ from mesosctl.marathon_model.answers.diagnosis import (
     WaitingInstances,
     WaitsFor,
 )
+from mesosctl.marathon_model.answers.ports import PORT_CLOSED
 from mesosctl.marathon_model.answers.release import release_failure
 from mesosctl.marathon_model.answers.serving import AppUrl
 from mesosctl.runtime.clock import Clock
@@ -28,6 +29,7 @@ from mesosctl.runtime.marathon.core.health_checks import HealthChecks, Readiness
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, no_room, obstacle
+from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
 
@@ -67,6 +69,7 @@ class Diagnoser:
         instances: Instances,
         launcher: Launcher,
         health: HealthChecks,
+        ports: PortChecks,
         readiness: ReadinessChecks,
         crashes: Crashes,
         agents: AgentWatch,
@@ -77,12 +80,13 @@ class Diagnoser:
         self._instances = instances
         self._launcher = launcher
         self._health = health
+        self._ports = ports
         self._readiness = readiness
         self._crashes = crashes
         self._agents = agents
         self._definition = definition
         self._ready = ready
-        self._symptoms = Symptoms(clock, instances, health, definition, ready)
+        self._symptoms = Symptoms(clock, instances, health, ports, definition, ready)
 
     def of(self, app: RunSpec, *, turn: AppTurn | None, connected: bool, urls: tuple[AppUrl, ...] = ()) -> Diagnosis:
         active = [instance for instance in self._instances.of_app(app.id) if instance.goal is Goal.RUNNING]
@@ -106,6 +110,8 @@ class Diagnoser:
             cause = _Cause(AppStatus.UNHEALTHY, "health-check", message)
         else:
             cause = _without_trouble(counts, urls, is_deploying=bool(turn))
+        if cause.status is AppStatus.RUNNING and (dead_vip := self._ports.dead_vip(app)):
+            cause = _Cause(AppStatus.UNSERVED, PORT_CLOSED, dead_vip.reason)
 
         diagnosis = Diagnosis(
             id=app.id,

@@ -91,6 +91,7 @@ class Purpose(StrEnum):
 
     HEALTH = "health"
     READINESS = "readiness"
+    PORT = "port"
 
 
 class Probe(msgspec.Struct, frozen=True):
@@ -99,7 +100,7 @@ class Probe(msgspec.Struct, frozen=True):
     purpose: Purpose
     task_id: str
     number: int
-    """Index of the check among the app's."""
+    """Index of the check, or of the port, among the app's."""
     protocol: str
     host: str
     port: int
@@ -121,6 +122,10 @@ class ProbeResult(msgspec.Struct, frozen=True):
     content_type: str | None = None
     body: str | None = None
     """Read for readiness checks only."""
+    refused: bool = False
+    """Whether the host has refused the connection."""
+    hung_up: bool = False
+    """Whether the other end has closed the connection at once, without a word. Only probes of ports wait for that."""
 
 
 class MarathonEffects(Protocol):

@@ -6,7 +6,7 @@ images: commands, labels and environments may contain secrets.
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from typing import Any
 
 import msgspec
@@ -17,6 +17,7 @@ from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
 
 _MAX_FIELDS = 20
+_MAX_EXPLAINED = 100
 _MAX_CHARACTERS = 100
 _VERSIONS = ("version", "versionInfo")
 _IMAGES = ("container.docker.image", ".image.id")
@@ -40,7 +41,13 @@ def begun(
             kind, message = EventKind.REMOVED, "removed"
         elif old is None:
             instances = "1 instance" if new.instances == 1 else f"{new.instances} instances"
-            kind, message = EventKind.CREATED, f"created with {instances}"
+            kind, message = EventKind.CREATED, f"created with {instances}" if new.instances else "created"
+        elif (
+            _is_parked(old)
+            and not _is_parked(new)
+            and same_config(msgspec.structs.replace(old, labels=new.labels), new)
+        ):
+            kind, message = EventKind.SCALED, f"scaled from {old.instances} to {new.instances}"
         elif app_id in returned or not same_config(old, new):
             fields = dict(_differences("", msgspec.to_builtins(old), msgspec.to_builtins(new)))
             kind = EventKind.ROLLED_BACK if app_id in returned else EventKind.CHANGED
@@ -53,15 +60,25 @@ def begun(
         yield app_id, _event(deployment, kind, message, now, by=by, fields=tuple(fields)[:_MAX_FIELDS])
 
 
+def _is_parked(spec: RunSpec) -> bool:
+    """Whether `app apply` holds it at no instances. It creates every app with volumes that way, to keep them safe."""
+    return "MESOSCTL_SUSPENDED_BY" in spec.labels
+
+
 def finished(deployment: Deployment, now: float) -> Iterator[tuple[str, HistoryEvent]]:
     message = f"deployment finished after {duration(round(now - seconds(deployment.version)))}"
     event = _event(deployment, EventKind.DEPLOYED, message, now, by=None)
     return ((app_id, event) for app_id in deployment.affected)
 
 
-def cancelled(deployment: Deployment, message: str, now: float, by: str | None) -> Iterator[tuple[str, HistoryEvent]]:
-    event = _event(deployment, EventKind.CANCELLED, message, now, by=by)
-    return ((app_id, event) for app_id in deployment.affected)
+def cancelled(
+    deployment: Deployment, message: str, now: float, by: str | None, trouble: Callable[[str], str]
+) -> Iterator[tuple[str, HistoryEvent]]:
+    """An event for each app, with its `trouble`: that is usually why the deployment was given up."""
+    for number, app_id in enumerate(deployment.affected):
+        reason = trouble(app_id) if number < _MAX_EXPLAINED else ""
+        text = f"{message}: {reason}" if reason else message
+        yield app_id, _event(deployment, EventKind.CANCELLED, text, now, by=by)
 
 
 def _event(

@@ -64,6 +64,7 @@ from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.offer_resources import reservation_violations
+from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, ReconcileQueue, reconcile
 from mesosctl.runtime.marathon.core.reservation_fit import existing_sizes
 from mesosctl.runtime.marathon.core.residents import ResidentInstances
@@ -138,6 +139,7 @@ class Marathon:
         self.secrets.more_users = lambda: self.jobs.apps
         self._health = HealthChecks(clock, effects, self._instances, self._unhealthy, self._queue.add)
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
+        self.ports = PortChecks(clock, effects, self._instances, lambda: self.has_names)
         self.history = Histories(clock, effects, lambda app_id: app_id in self._specs)
         self.crashes = Crashes(clock, self._instances, self.history)
         self.routes = RouteTable(self)
@@ -148,6 +150,7 @@ class Marathon:
             self._instances,
             self._launcher,
             self._health,
+            self.ports,
             self._readiness,
             self.crashes,
             self.agents,
@@ -344,8 +347,9 @@ class Marathon:
         if deployment is None:
             raise UnknownDeploymentError(deployment_id)
         if force:
+            now = self._clock.now()
+            self._record(history_changes.cancelled(deployment, "deployment cancelled", now, by, self._trouble))
             self._deployments.cancel(deployment_id, "cancelled")
-            self._record(history_changes.cancelled(deployment, "deployment cancelled", self._clock.now(), by))
             self._queue.run()
             return None
         return self._update(
@@ -412,8 +416,14 @@ class Marathon:
     # Probes.
 
     def probed(self, probe: Probe, result: ProbeResult) -> None:
-        """The result of a health check or readiness check."""
-        (self._health if probe.purpose is Purpose.HEALTH else self._readiness).probed(probe, result)
+        """The result of a probe that one of the checks has sent."""
+        match probe.purpose:
+            case Purpose.HEALTH:
+                self._health.probed(probe, result)
+            case Purpose.READINESS:
+                self._readiness.probed(probe, result)
+            case Purpose.PORT:
+                self.ports.probed(probe, result)
         self._queue.run_soon()
 
     # Changes of the tree.
@@ -464,9 +474,9 @@ class Marathon:
         assert deployment.original is self._root
         history: list[tuple[str, HistoryEvent]] = []
         for overridden in filter(None, map(self._deployments.get, self.overridden_by(deployment, force=force))):
-            self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
             message = "deployment cancelled" if planned.returned else "deployment overridden by a newer one"
-            history += history_changes.cancelled(overridden, message, now, by)
+            history += history_changes.cancelled(overridden, message, now, by, self._trouble)
+            self._deployments.cancel(overridden.id, f"overridden by {deployment.id}")
 
         self._version = max(self._version, deployment.version)
         self._root, self._apps, self._specs = deployment.target, planned.apps, planned.specs
@@ -507,6 +517,11 @@ class Marathon:
     def _finished(self, deployment: Deployment) -> None:
         events = history_changes.finished(deployment, self._clock.now())
         self._record((app_id, event) for app_id, event in events if app_id in self._specs)
+
+    def _trouble(self, app_id: str) -> str:
+        """What is wrong with an app's present configuration, or "" if nothing is."""
+        symptoms = self.diagnosis(self._specs[app_id]).symptoms if app_id in self._specs else ()
+        return symptoms[0].reason if symptoms else ""
 
     def _record(self, events: Iterable[tuple[str, HistoryEvent]]) -> None:
         self._effects.persist(self.history.add(events), lambda: None)
@@ -550,6 +565,7 @@ class Marathon:
     def _reconcile_app(self, app_id: str) -> None:
         with self._launcher.faults.contained(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
+            self.ports.follow(app_id, self._specs.get(app_id))
 
     def _launch_and_kill(self, app_id: str) -> None:
         """Launch and kill what the reconciler decides for an app."""

@@ -307,5 +307,6 @@ def _facts(report: IngressReport) -> IngressFacts:
         service_ports=report.service_ports,
         private_ports=report.private_ports,
         has_proxies=report.has_proxies,
+        certified=report.certified,
         is_reported=True,
     )

@@ -14,11 +14,10 @@ from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle
+from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import run_by_agent
 
-LISTEN_SECONDS = 30.0
-"""How long a task without a health check may take to listen at its port."""
 _DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
 _CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)
 _FIXES: dict[str, str] = {
@@ -41,12 +40,14 @@ class Symptoms:
         clock: Clock,
         instances: Instances,
         health: HealthChecks,
+        ports: PortChecks,
         definition: Callable[[Instance], RunSpec],
         ready: Callable[[Instance], bool],
     ) -> None:
         self._clock = clock
         self._instances = instances
         self._health = health
+        self._ports = ports
         self._definition = definition
         self._ready = ready
         self._began = clock.monotonic()
@@ -94,11 +95,16 @@ class Symptoms:
         if error := self._health.last_error(instance):
             reason += f": {error}"
         checks = _health_checks(app)
+        start_seconds = max(map(_start_seconds, checks))
+        if not has_failed:
+            # A program that has not opened its port is probably still starting, so it gets its whole grace period.
+            grace = max(check.gracePeriodSeconds for check in checks)
+            start_seconds = max(start_seconds, min(grace, self._ports.seconds_starting(instance)))
         yield Symptom(
             kind=SymptomKind.HEALTH_CHECK,
             reason=reason,
             seconds=_rounded(lasted),
-            start_seconds=max(map(_start_seconds, checks)),
+            start_seconds=start_seconds,
             interval_seconds=max(check.intervalSeconds for check in checks),
             task_id=instance.id if isinstance(app, Pod) else instance.task_id,
             host=instance.agent.host,

@@ -43,7 +43,7 @@ const overview = {
       h("h2", {}, data.title || "Overview"),
       h("p", { class: "quiet" }, `Master ${data.summary.hostname}, version ${data.version}`),
       cards([
-        ["Agents", number(metric("slaves_active")), " ", h("small", {}, `${number(metric("slaves_disconnected"))} disconnected, `, metric("slaves_unreachable") ? h("a", { href: "#/agents" }, `${number(metric("slaves_unreachable"))} unreachable`) : "0 unreachable")],
+        ["Agents", number(metric("slaves_active")), " ", h("small", {}, `active, ${number(metric("slaves_disconnected"))} disconnected, `, metric("slaves_unreachable") ? h("a", { href: "#/agents" }, `${number(metric("slaves_unreachable"))} unreachable`) : "0 unreachable")],
         ["Frameworks", number(metric("frameworks_active")), " ", h("small", {}, `${number(metric("frameworks_inactive"))} inactive`)],
         ["Running tasks", number(metric("tasks_running")), " ", h("small", {}, `${number(metric("tasks_staging") + metric("tasks_starting"))} starting`)],
         ["Outstanding offers", number(metric("outstanding_offers"))],

@@ -139,5 +139,6 @@ function folder(app, groups, group, members) {
   const title = (row) => (row.members
     ? [h("a", { class: "folder", href: groupLink(row.id) }, `${name(row.id)}/`), " ", h("small", { class: "quiet" }, content(row.members) || "empty")]
     : named(row, name(row.id)));
-  return table(app, "apps", columns(title), [...[...folders].map((each) => summed(...each)), ...own]);
+  const rows = [...folders].map((each) => summed(...each));
+  return table(app, "apps", columns(title), [...rows.filter((row) => row.members.length), ...own, ...rows.filter((row) => !row.members.length)]);
 }

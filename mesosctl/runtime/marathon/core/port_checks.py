@@ -1,0 +1,195 @@
+"""Finds out whether tasks listen at their ports, whatever their health checks look at.
+
+A task's port is tried only once somebody asks about it, because many apps never use the port that they are given. It is
+tried again until it has accepted one connection, and never after that: watching it is a health check's job. Only a
+refusal counts as closed, so a firewall between Marathon and the agents fails no release. Nothing is stored, and no
+task is killed because of a result.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from itertools import islice
+
+from mesosctl.marathon_model import Pod, RunSpec, config_version
+from mesosctl.marathon_model.answers.diagnosis import Symptom, SymptomKind
+from mesosctl.marathon_model.answers.ports import AppPort, PortState
+from mesosctl.marathon_model.names import port_field, ports_of, vip_labels
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
+from mesosctl.runtime.marathon.core.instances import Instances
+from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+
+LISTEN_SECONDS = 60.0
+"""How long a task may take to open a port that no health check looks at."""
+_MOST_INSTANCES = 10
+_MOST_PORTS = 20
+_TIMEOUT_SECONDS = 2.0
+_INTEREST_SECONDS = 10.0
+"""A port without a VIP is tried for this long after the last question about it."""
+_SHORTEST_PAUSE, _LONGEST_PAUSE = 0.5, 30.0
+_FIX = (
+    "the app must listen on all addresses, at the port of its definition. If it starts slowly, add a health check of "
+    "that port; if it no longer needs the port, remove it from the definition"
+)
+
+
+@dataclass(slots=True)
+class _Trial:
+    asked_at: float
+    state: PortState = PortState.PENDING
+    closed_for: float = 0.0
+    """For how long the task had run when it last refused a connection."""
+
+
+class PortChecks:
+    """`has_names` says whether VIPs exist in this cluster."""
+
+    def __init__(
+        self, clock: Clock, effects: MarathonEffects, instances: Instances, has_names: Callable[[], bool]
+    ) -> None:
+        self._clock = clock
+        self._effects = effects
+        self._instances = instances
+        self._has_names = has_names
+        self._trials: dict[str, dict[tuple[str, int], _Trial]] = {}
+        """By app, then by task and index of the port."""
+
+    def follow(self, app_id: str, spec: RunSpec | None) -> None:
+        """Forget an app's ended tasks, and try its VIPs, so that the first diagnosis already has their state."""
+        known = self._trials.pop(app_id, {})
+        if alive := {key: trial for key, trial in known.items() if self._instances.of_task(key[0])}:
+            self._trials[app_id] = alive
+        if spec:
+            self.dead_vip(spec)
+
+    def of(self, spec: RunSpec) -> tuple[AppPort, ...]:
+        """The state of each port."""
+        vips = self._vip_ports(spec)
+        indexes = range(min(len(ports_of(spec)), _MOST_PORTS))
+        return tuple(self._port(spec, index, has_vip=index in vips) for index in indexes)
+
+    def dead_vip(self, spec: RunSpec) -> Symptom | None:
+        """Describes the first port with a VIP that is still closed after the time for a start."""
+        symptoms = [self._port(spec, index, has_vip=True).symptom for index in self._vip_ports(spec)]
+        return next((symptom for symptom in symptoms if symptom and symptom.seconds > symptom.start_seconds), None)
+
+    def seconds_starting(self, instance: Instance) -> float:
+        """How long an instance took to open the ports at which its definition expects it; infinite until it has."""
+        expected = _checked_ports(instance.app) or self._vip_ports(instance.app) or _mapped_ports(instance.app)
+        took = 0.0
+        for index in expected[:_MOST_PORTS]:
+            state = self._state(instance, index)
+            if state in (PortState.CLOSED, PortState.PENDING):
+                return math.inf
+            if state is PortState.OPEN:
+                took = max(took, self._trials[instance.app_id][instance.task_id, index].closed_for)
+        return took
+
+    def probed(self, probe: Probe, result: ProbeResult) -> None:
+        trial = self._trials.get(probe.app_id, {}).get((probe.task_id, probe.number))
+        instance = self._instances.of_task(probe.task_id)
+        if trial is None or instance is None:
+            return
+        # Docker's proxy for a mapped port accepts every connection, and hangs up if nothing listens behind it.
+        if result.refused or (result.hung_up and probe.number in _mapped_ports(instance.app)):
+            trial.state, trial.closed_for = PortState.CLOSED, self._age(instance)
+        else:
+            trial.state = PortState.OPEN if result.connected else PortState.UNKNOWN
+        if trial.state is not PortState.OPEN:
+            pause = min(max(_SHORTEST_PAUSE, self._age(instance) / 20), _LONGEST_PAUSE)
+            self._clock.after(pause, lambda: self._try_again(probe, trial))
+
+    def _try_again(self, probe: Probe, trial: _Trial) -> None:
+        instance = self._instances.of_task(probe.task_id)
+        is_asked_for = self._clock.monotonic() < trial.asked_at + _INTEREST_SECONDS
+        if instance and (is_asked_for or probe.number in self._vip_ports(instance.app)):
+            self._effects.probe(probe)
+        else:  # the next question must not get an outdated answer
+            self._trials.get(probe.app_id, {}).pop((probe.task_id, probe.number), None)
+
+    def _port(self, spec: RunSpec, index: int, *, has_vip: bool) -> AppPort:
+        port, running = ports_of(spec)[index], self._running(spec)
+        # An instance is tried only once those before it have refused.
+        states = (self._state(instance, index) for instance in running)
+        otherwise = PortState.CLOSED if running else PortState.UNKNOWN
+        state = next((state for state in states if state is not PortState.CLOSED), otherwise)
+        return AppPort(
+            index=index,
+            name=port.name or "",
+            container_port=getattr(port, "containerPort", None) or 0,
+            has_vip=has_vip,
+            state=state,
+            symptom=self._symptom(max(running, key=self._age), index, has_vip) if state is PortState.CLOSED else None,
+        )
+
+    def _running(self, spec: RunSpec) -> list[Instance]:
+        running = (
+            instance
+            for instance in self._instances.of_app(spec.id)
+            if instance.condition is Condition.RUNNING
+            and instance.goal is Goal.RUNNING
+            and config_version(instance.app) == config_version(spec)
+        )
+        return list(islice(running, _MOST_INSTANCES))
+
+    def _state(self, instance: Instance, index: int) -> PortState:
+        """What is known of a task's port. The first question sends a probe."""
+        host_ports = [port for task in instance.tasks for port in task.ports]
+        number = host_ports[index] if index < len(host_ports) else None
+        if not number or not instance.agent or "tcp" not in ports_of(instance.app)[index].protocol:
+            return PortState.UNKNOWN
+        trials, now = self._trials.setdefault(instance.app_id, {}), self._clock.monotonic()
+        if trial := trials.get((instance.task_id, index)):
+            trial.asked_at = now
+            return trial.state
+        trials[instance.task_id, index] = _Trial(now)
+        probe = Probe(
+            purpose=Purpose.PORT,
+            task_id=instance.task_id,
+            number=index,
+            protocol="TCP",
+            host=instance.agent.address or instance.agent.host,
+            port=number,
+            timeout=_TIMEOUT_SECONDS,
+            app_id=instance.app_id,
+        )
+        self._effects.probe(probe)
+        return PortState.PENDING
+
+    def _symptom(self, instance: Instance, index: int, has_vip: bool) -> Symptom:
+        assert instance.agent
+        inside = getattr(ports_of(instance.app)[index], "containerPort", None)
+        port = f"the container's port {inside}" if inside else f"the port {port_field(instance.app, index)}"
+        return Symptom(
+            kind=SymptomKind.NOT_SERVED,
+            reason=f"{port}{', which has a VIP,' if has_vip else ''} refuses connections on {instance.agent.host}",
+            seconds=round(self._age(instance), 1),
+            start_seconds=LISTEN_SECONDS,
+            task_id=instance.id if isinstance(instance.app, Pod) else instance.task_id,
+            host=instance.agent.host,
+            agent_id=instance.agent.id,
+            fix=_FIX,
+        )
+
+    def _vip_ports(self, spec: RunSpec) -> list[int]:
+        if not self._has_names():
+            return []
+        return sorted({vip.port_index for vip in vip_labels(spec)[0] if vip.port_index < _MOST_PORTS})
+
+    def _age(self, instance: Instance) -> float:
+        return max(0.0, self._clock.now() - instance.since)
+
+
+def _checked_ports(spec: RunSpec) -> list[int]:
+    if isinstance(spec, Pod):
+        checks = (container.healthCheck for container in spec.containers if container.healthCheck)
+        names = {target.endpoint for check in checks for target in (check.http, check.tcp) if target}
+        return [index for index, endpoint in enumerate(spec.endpoints) if endpoint.name in names]
+    return [check.portIndex or 0 for check in spec.healthChecks if check.protocol != "COMMAND" and check.port is None]
+
+
+def _mapped_ports(spec: RunSpec) -> list[int]:
+    return [index for index, port in enumerate(ports_of(spec)) if getattr(port, "containerPort", None) is not None]
