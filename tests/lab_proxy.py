@@ -109,6 +109,17 @@ def running(host_address: str, folder: Path) -> Iterator[LabProxy]:
         stop(folder)
 
 
+def stand_in(lab: Lab, host: str, address: str) -> None:
+    """Let a lab host answer at one of its own addresses, `IP:PORT`, like a proxy that reaches nothing."""
+    program = (
+        "my $server = IO::Socket::INET->new(LocalAddr => shift, Listen => 64, ReuseAddr => 1) or die $@; exit if fork;"
+        'close STDOUT; close STDERR; $SIG{PIPE} = "IGNORE"; $/ = "\\r\\n\\r\\n";'
+        'while (my $client = $server->accept) { <$client>; print $client "HTTP/1.0 503 Unavailable$/"; close $client }'
+    )
+    done = lab.exec(host, ["perl", "-MIO::Socket::INET", "-e", program, address])
+    assert done.returncode == 0, done.stderr
+
+
 def _listens(address: str, port: int) -> bool:
     with socket.socket() as probe:
         return probe.connect_ex((address, port)) == 0

@@ -29,7 +29,12 @@ FEATURES = {
     ),
     "ingress": ("cluster/test_ingress*", "integration/test_acme", "integration/test_ingress"),
     "names": ("cluster/test_names", "cluster/test_network_managers", "integration/test_name*"),
-    "networks": ("cluster/test_firewall", "cluster/test_networks", "cluster/test_proxy_interception"),
+    "networks": (
+        "cluster/test_readers",
+        "cluster/test_firewall",
+        "cluster/test_networks",
+        "cluster/test_proxy_interception",
+    ),
     "health": ("cluster/test_monitoring", "cluster/test_verify", "integration/test_cli_cluster"),
     "hosts_change": ("cluster/test_dependents", "cluster/test_hosts_differ", "cluster/test_patch*"),
     "security": ("cluster/test_upgrades_secured", "integration/test_secure*"),

@@ -158,7 +158,8 @@ class HostComponents:
         reader = program.run(self._execute)
         if write and "mesos_master_service" in names:
             agent_logins.note_master(cluster, self._host, facts)
-        notes = (*self._notes, *(proxy.warnings(cluster) if "proxy" in names else ()), *reader.notes)
+        of_proxy = proxy.warnings(cluster) + proxy.login_notes(cluster) if "proxy" in names else []
+        notes = (*self._notes, *of_proxy, *reader.notes)
         return Done(results=tuple(reader.results.values()), notes=notes, member=rolling.member(reader))
 
     def _survey(self, facts: Facts) -> SurveyedRun:

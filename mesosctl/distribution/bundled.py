@@ -20,7 +20,7 @@ import io
 import os
 import tarfile
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from importlib.resources.abc import Traversable
@@ -85,12 +85,12 @@ def ensure(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
         if not host_facts or not runs_bundled(cluster, host, host_facts):
             continue
         if (platform := platform_of(host, host_facts)) and platform not in bundles:
-            bundles[platform] = bundle(platform, cluster.state_dir / "bundles", cluster.proxy.authorities)
+            bundles[platform] = bundle(platform, cluster.state_dir / "bundles", cluster)
     return replace(cluster, bundles=bundles)
 
 
-def bundle(platform: Platform, folder: Path, authorities: Sequence[str] = ()) -> Bundle:
-    """The bundle for a platform: kept in a folder, or packed into it. Downloads also trust the `authorities`.
+def bundle(platform: Platform, folder: Path, cluster: Cluster | None = None) -> Bundle:
+    """The bundle for a platform: kept in a folder, or packed into it. Downloads may use the `cluster`'s proxy.
 
     Raises MesosctlError.
     """
@@ -105,7 +105,7 @@ def bundle(platform: Platform, folder: Path, authorities: Sequence[str] = ()) ->
                 packages = list(dependencies.needed(platform).found.values())
             else:
                 target = stack.enter_context(tempfile.TemporaryDirectory(dir=folder))
-                packages = dependencies.fetch(platform, Path(target), authorities)
+                packages = dependencies.fetch(platform, Path(target), cluster)
             data = pack(entries(platform, dependencies.files(packages)))
             digest = hashlib.sha256(data).hexdigest()
             path = folder / f"{digest}.tar.gz"

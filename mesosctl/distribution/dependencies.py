@@ -2,9 +2,9 @@
 
 What a package requires depends on the Python and the machine that it runs on, so requirements are read for the host.
 Where all of them are installed on this control machine, and in a build that runs on the host, those files are taken.
-Otherwise pip fetches the same versions for the host's Python, with the proxy of the control machine's environment;
-hosts fetch nothing. Metadata: "Dependency specifiers", "Recording installed projects" and "Platform compatibility tags"
-of packaging.python.org.
+Otherwise pip fetches the same versions for the host's Python, with the control machine's own settings or else through
+the inventory's proxy; hosts fetch nothing. Metadata: "Dependency specifiers", "Recording installed projects" and
+"Platform compatibility tags" of packaging.python.org.
 """
 
 from __future__ import annotations
@@ -25,7 +25,10 @@ from packaging.utils import canonicalize_name
 
 from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
+from mesosctl.mask import Mask
+from mesosctl.model import Cluster
 from mesosctl.model.distribution import Platform
+from mesosctl.tasks import proxy_url
 
 DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "regex", "tzdata")
 """Packages that the runtime imports."""
@@ -136,16 +139,33 @@ def _version(libc: str) -> tuple[int, int]:
     return (int(match[1]), int(match[2])) if match else (0, 0)
 
 
-def fetch(wanted: Platform, folder: Path, authorities: Sequence[str] = ()) -> list[metadata.Distribution]:
+def fetch(wanted: Platform, folder: Path, cluster: Cluster | None = None) -> list[metadata.Distribution]:
     """Have pip fetch what such a host needs into a folder, in the versions that are installed here.
 
-    pip reads requirements for the Python that it runs in, so it gets each package by name, and then the packages that
-    those require on the host. Raises MesosctlError.
+    The control machine may be outside the hosts' network, so the cluster's proxy is the second choice. Raises
+    MesosctlError.
     """
+    own = trust.pip_environment(cluster.proxy.authorities if cluster else (), folder)
+    if not (cluster and cluster.proxy.configured):
+        return _fetch(wanted, folder, own)
+    try:
+        # Where a firewall drops packets, pip's five retries would delay the second choice by minutes.
+        return _fetch(wanted, folder / "own", {"PIP_RETRIES": "1", **own})
+    except MesosctlError as first:
+        unproxied = {name: value for name, value in own.items() if not name.lower().endswith("_proxy")}
+        try:
+            return _fetch(wanted, folder / "proxy", unproxied | dict(proxy_url.variables(cluster)))
+        except MesosctlError as second:
+            said = Mask(cluster)(second.what.partition("\n")[2])
+            raise MesosctlError(f"{first.what}\nthrough the inventory's proxy:\n{said}", fix=first.fix) from None
+
+
+def _fetch(wanted: Platform, folder: Path, environment: Mapping[str, str]) -> list[metadata.Distribution]:
+    """Fetch each package by name, and then those that they require on the host: pip would read the requirements for
+    the Python that it runs in."""
     here = needed(wanted)
     missing = {**dict.fromkeys(here.found, SpecifierSet()), **here.missing}
     folders: list[Path] = []
-    environment = trust.pip_environment(authorities, folder)
     while missing:
         folders.append(folder / str(len(folders)))
         _pip(wanted, folders[-1], [_version_of(name, versions) for name, versions in missing.items()], environment)
@@ -186,8 +206,8 @@ def _pip(wanted: Platform, folder: Path, packages: Iterable[str], environment: M
         raise MesosctlError(
             f"the runtime's packages for Python {version} on {wanted.architecture} ({wanted.libc}) cannot be "
             f"fetched:\n{said}",
-            fix="give pip access to a package index (PIP_INDEX_URL, https_proxy), or run mesosctl on a machine whose "
-            f"Python is {version} too; without internet, use a bundle that was made by this version of mesosctl",
+            fix="give pip access to a package index (PIP_INDEX_URL, https_proxy), or run mesosctl on Linux with "
+            f"Python {version}; without internet, use a bundle that was made by this version of mesosctl",
         )
 
 

@@ -35,6 +35,7 @@ def program(cluster: Cluster, host: Host) -> str:
                 "proxy_ca": "".join(cluster.proxy.authorities),
                 "apt_name": proxy.APT_CONF.rpartition("/")[2],
                 "apt_conf": _apt_conf(cluster, host),
+                "dnf_conf": proxy.dnf_conf(cluster),
                 "repositories": _docker_repository(cluster, host, "docker"),
                 "without_apt": _docker_repository(cluster, host, "auto"),
                 "from_epel": " ".join(acme.packages(cluster)) if host.has(Role.INGRESS) else "",

@@ -4,8 +4,8 @@
 # facts/host.sh and free_space.sh.
 # The head sets names (of the host and of those that it connects to), knocks (lines `ADDRESS PORT`), manager_proxy (a sh
 # text of exports for dnf, yum and curl), apt_name and apt_conf (our file in apt.conf.d), proxy_ca (certificates),
-# repositories (addresses besides the host's own
-# package sources) and without_apt (more of them, for hosts that have no apt), data_folders (a line each), docker (1:
+# dnf_conf (our lines in dnf.conf), repositories (addresses besides the host's own
+# package sources) and without_apt (more of them, for hosts without a package of Docker), data_folders (a line each), docker (1:
 # Docker's data counts too), from_epel (packages that the RHEL family's own repositories lack) and bundle
 # (1: packages come from a bundle, so no package source is tried).
 
@@ -33,17 +33,13 @@ knock() {
 	tell knock "$1 $2 $_how"
 }
 
-# fetch ADDRESS[|CERTIFICATES] NUMBER: with the package manager's own means, and the settings that bootstrap will write.
-# CERTIFICATES is a file of authorities in place of the system's.
+# fetch ADDRESS NUMBER: with apt's downloader or curl, and the settings that bootstrap will write.
 fetch() {
-	_authorities=${1#*|}
-	set -- "${1%%|*}" "$2"
 	if [ -x /usr/lib/apt/apt-helper ]; then
 		_said=$(APT_CONFIG=$_folder/apt.conf timeout 20 /usr/lib/apt/apt-helper -o Acquire::Retries=0 -o Acquire::http::Timeout=10 \
 			-o Acquire::https::Timeout=10 -o APT::Sandbox::User=root download-file "$1" "$_folder/$2" 2>&1)
 	else
-		case $_authorities in /*) ;; *) _authorities=$_trusted ;; esac
-		_said=$(eval "$manager_proxy"; curl -sS -L -o /dev/null -w '%{http_code}' --max-time 20 ${_authorities:+--cacert "$_authorities"} "$1" 2>&1)
+		_said=$(eval "$manager_proxy"; curl -sS -L -o /dev/null -w '%{http_code}' --max-time 20 ${_trusted:+--cacert "$_trusted"} "$1" 2>&1)
 	fi
 	_status=$?
 	# a server may refuse to list its root, but a proxy that refuses the connection is a problem
@@ -53,24 +49,47 @@ fetch() {
 	tell source "$1 $(printf '%s\n' "$_said" | sed -n 's/^E: Failed to fetch [^ ]* *//p; s/^curl: //p; /^no answer/p' | head -n 1 | grep . || echo failed)"
 }
 
+# try_repository ID SERVER NUMBER: lets dnf or yum read a repository, into a cache of its own. Only they know what the
+# variables in its address stand for, and which certificates its plugins add. The list of packages can have hundreds of
+# megabytes, so the trial ends when its download begins.
+try_repository() {
+	_cache=$_folder/cache$3
+	mkdir "$_cache"
+	eval "$manager_proxy"
+	LC_ALL=C timeout -k 5 60 "$_dnf" -y -c "$_folder/dnf.conf" --disablerepo='*' --enablerepo="$1" \
+		--setopt=cachedir="$_cache" --setopt=system_cachedir="$_cache" --setopt=logdir="$_cache" --setopt=timeout=10 \
+		--setopt="$1.skip_if_unavailable=0" makecache </dev/null >/dev/null 2>"$_cache.said" &
+	_trial=$! _listed=
+	while [ -z "$_listed" ] && kill -0 $_trial 2>/dev/null; do
+		sleep 0.5
+		_listed=$(find "$_cache" -name '*primary*' -size +64k 2>/dev/null)
+	done
+	[ -z "$_listed" ] || kill $_trial 2>/dev/null
+	wait $_trial 2>/dev/null
+	case $?:$_listed in
+	0:* | *:?*) tell source "$2" ;;
+	124: | 137:) tell source "$2 no answer within 60 seconds" ;;
+	*) tell source "$2 repository $1: $({ sed -n 's/^ *- //p' "$_cache.said"; tac "$_cache.said"; echo failed; } | grep -m 1 .)" ;;
+	esac
+}
+
 # look_for NAME: tells if dnf can read its repositories, and none has that package.
 look_for() {
 	! rpm -q --whatprovides "$1" >/dev/null 2>&1 || return 0
-	_offers=$(eval "$manager_proxy"; timeout 120 dnf -q --setopt='*.skip_if_unavailable=0' repoquery "$1" 2>/dev/null </dev/null) || return 0
+	_offers=$(eval "$manager_proxy"; timeout 120 dnf -q -c "$_folder/dnf.conf" --setopt='*.skip_if_unavailable=0' repoquery "$1" 2>/dev/null </dev/null) || return 0
 	[ -n "$_offers" ] || tell unoffered "$1"
 }
 
-# The first address of each server that packages come from; the servers of RHEL's own are known to an authority of theirs.
+# One source for each server that packages come from: an address for apt, otherwise `SERVER|ID` of a repository.
 sources() {
 	if [ -x /usr/lib/apt/apt-helper ]; then
 		apt-get --print-uris update 2>/dev/null | sed -n "s/^'\([^']*InRelease\)'.*/\1/p"
 	else
 		cat /etc/yum.repos.d/*.repo 2>/dev/null | awk '
-			/^\[/ { if (on) print url "|" ca; on = 1; url = ca = "" }
-			/^enabled *= *(0|false|no)/ { on = 0 }
+			/^\[/ { if (on) print url "|" id; on = 1; url = ""; id = substr($0, 2, index($0, "]") - 2) }
+			tolower($0) ~ /^enabled *= *(0|false|no|off)/ { on = 0 }
 			/^(baseurl|metalink|mirrorlist) *= */ && !url { sub(/^[^=]*= */, ""); url = $1 }
-			/^sslcacert *= */ { sub(/^[^=]*= */, ""); ca = $1 }
-			END { if (on) print url "|" ca }' | sed -n 's#^\(https\{0,1\}://[^/]*/\).*|#\1|#p'
+			END { if (on) print url "|" id }' | sed -n 's#^\(https\{0,1\}://[^/]*/\).*|#\1|#p'
 	fi | awk -F/ '!seen[$3]++'
 }
 
@@ -130,16 +149,28 @@ if [ -n "$proxy_ca" ]; then
 	{ cat /etc/ssl/certs/ca-certificates.crt /etc/pki/tls/certs/ca-bundle.crt; printf %s "$proxy_ca"; } >"$_trusted" 2>/dev/null
 	printf 'Acquire::https::CaInfo "%s";\n' "$_trusted" >>"$_folder/apt.conf"
 fi
+# dnf's configuration as it will be. As options, the proxy's password would be visible to every user.
+if [ ! -x /usr/lib/apt/apt-helper ]; then
+	if command -v dnf >/dev/null; then _dnf=dnf _file=/etc/dnf/dnf.conf; else _dnf=yum _file=/etc/yum.conf; fi
+	{
+		sed '/^# BEGIN mesosctl proxy/,/^# END mesosctl proxy$/d' $_file 2>/dev/null
+		printf '\n%s\n' "$dnf_conf"
+		[ -z "$_trusted" ] || printf '[main]\nsslcacert=%s\n' "$_trusted"
+	} >"$_folder/dnf.conf"
+	grep -qsE '^ID="?amzn' /etc/os-release || repositories="$repositories $without_apt"
+fi
 for _name in $names; do beside look_up "$_name"; done
 printf '%s\n' "$knocks" >"$_folder/knocks"
 while read -r _address _port; do
 	if [ -n "$_port" ]; then beside knock "$_address" "$_port"; fi
 done <"$_folder/knocks"
-[ -x /usr/lib/apt/apt-helper ] || repositories="$repositories $without_apt"
 _number=0
 for _source in $([ "$bundle" = 1 ] || { sources; echo "$repositories"; }); do
 	_number=$((_number + 1))
-	beside fetch "$_source" $_number
+	case $_source in
+	*"|"*) beside try_repository "${_source#*|}" "${_source%%|*}" $_number ;;
+	*) beside fetch "$_source" $_number ;;
+	esac
 done
 if [ "$bundle" != 1 ] && [ ! -x /usr/lib/apt/apt-helper ]; then
 	for _name in $from_epel; do beside look_for "$_name"; done

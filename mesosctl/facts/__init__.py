@@ -133,7 +133,7 @@ class Facts:
     lock: str = ""
     """The lock that a run holds or left: `RUN MACHINE EXPIRY PID OWNER`, see resources/prelude.sh."""
     docker_unit_files: tuple[str, ...] = ()
-    """EnvironmentFile= paths of docker.service, e.g. /etc/sysconfig/docker."""
+    """/etc/sysconfig/docker, if docker.service reads that file and it sets a proxy."""
     files: Mapping[str, str] = field(default_factory=dict)
     """Present content of the files that a component merges into (Maven's settings.xml)."""
     uploads: frozenset[str] = frozenset()

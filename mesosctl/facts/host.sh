@@ -84,7 +84,12 @@ if [ -d /run/systemd/system ]; then
 		Id) _id=${_value%.service} ;;
 		ActiveState) _state=$_value ;;
 		MainPID) [ -z "$_is_docker" ] || docker_main_pid=$_value ;;
-		EnvironmentFiles) [ -z "$_is_docker" ] || note unit_file "${_value%% *}" ;;
+		EnvironmentFiles)
+			_file=${_value%% *}
+			if [ -n "$_is_docker" ] && [ "$_file" = /etc/sysconfig/docker ] && grep -qsi '^[^#]*_proxy *=' "$_file"; then
+				note unit_file "$_file"
+			fi
+			;;
 		"")
 			if [ -z "$_is_docker" ] && [ "$_state" = active ]; then note running "$_id"; fi
 			_is_docker='' _state=''

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.inspection import probe_clients
-from mesosctl.inspection.probe_clients import NameProbe, UrlProbe
+from mesosctl.inspection.probe_clients import NameProbe, NameResult, UrlProbe
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
 from mesosctl.text import SHOWN
@@ -19,6 +19,10 @@ _URL_FIXES = {
         "and that no firewall keeps this host from the agent's port range"
     ),
 }
+_EXEMPT = (
+    "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
+    ".l4lb.thisdcos.directory to their no_proxy"
+)
 _RESTART = "mesosctl logs {0} --limit {1} may show why; mesosctl restart {0} --limit {1} restarts it"
 
 
@@ -29,7 +33,9 @@ class ClientWays:
 
     def causes(self, troubled_apps: Collection[str]) -> Iterator[Problem]:
         """`troubled_apps` are listed already, with the reason why their tasks do not answer."""
-        if failed := [probe for probe in self.names if probe.failure]:
+        if proxied := [probe for probe in self.names if probe.result is NameResult.PROXIED]:
+            yield _cause("names-unusable", "tasks cannot use names or VIPs", proxied, "mesos-agent", _EXEMPT)
+        if failed := [probe for probe in self.names if probe.failure and probe.result is not NameResult.PROXIED]:
             yield _cause("names-unusable", "tasks cannot use names or VIPs", failed, "mesos-names")
         by_fault: dict[str, list[UrlProbe]] = {}
         for probe in self.urls:

@@ -11,7 +11,7 @@ from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError
-from mesosctl.inspection import client_ways, control_machine, work_causes
+from mesosctl.inspection import client_ways, control_machine, proxy_causes, work_causes
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict, probe_agents
 from mesosctl.inspection.check import proxy
 from mesosctl.inspection.check.all_checks import findings
@@ -56,6 +56,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
     causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
+    causes += proxy_causes.find(run)
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
     causes += ways.causes(troubled_apps={app.id for app in status.troubled})
     causes += work_causes.of_set_aside(status)

@@ -11,11 +11,13 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from mesosctl.engine.scripts import script
+from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN
 from mesosctl.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments
 from mesosctl.tasks.ingress import service as ingress
 from mesosctl.tasks.names import service as names
+from mesosctl.tasks.proxy import agent
 from mesosctl.text import printable
 
 _URLS_SECONDS = 45
@@ -29,6 +31,7 @@ class NameResult(StrEnum):
     NO_ROUTE = "no-route"
     NO_NAME = "no-name"
     NO_VIP = "no-vip"
+    PROXIED = "proxied"
 
 
 _CLIENTS = {"command": "command tasks", "container": "containers"}
@@ -36,6 +39,7 @@ _NAME_FAILURES = {
     NameResult.NO_ROUTE: "have no route to the resolver or the VIPs",
     NameResult.NO_NAME: "cannot resolve master.mesos",
     NameResult.NO_VIP: "cannot connect to VIPs",
+    NameResult.PROXIED: "send the names of apps to the proxy, because their no_proxy lacks the cluster's zones",
 }
 
 
@@ -78,8 +82,10 @@ def names_program(cluster: Cluster) -> str:
         "resolver": names.network_of(cluster.names).resolver,
         "files": f"{names.RUN_DIR}/tasks",
         "vip_name": PROBE_NAME,
+        "app_domain": DOMAIN,
+        "vip_domain": VIP_DOMAIN,
     }
-    return without_comments(script("inspection/probe_names.sh", variables))
+    return agent.functions() + without_comments(script("inspection/probe_names.sh", variables))
 
 
 def read_names(host: str, printed: str) -> list[NameProbe]:

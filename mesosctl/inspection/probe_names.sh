@@ -1,6 +1,7 @@
 # Looks up a name and connects to a VIP, as a command task and as a container would; read by probe_clients.py.
 # Prints `command RESULT` and `container RESULT`. The VIP is one that HAProxy answers itself, so no app is contacted.
-# The head sets link, resolver, files (the folder with the resolv.conf of tasks) and vip_name.
+# The head sets link, resolver, files (the folder with the resolv.conf of tasks), vip_name, app_domain and vip_domain.
+# It follows tasks/proxy/agent.sh.
 # shellcheck shell=sh disable=SC2016,SC2154
 
 # with_file FILE COMMAND…: in a mount namespace that has this resolv.conf.
@@ -41,8 +42,31 @@ try_containers() {
 	echo "$_result"
 }
 
+# of_tasks VARIABLE: its value in a new command task. The agent's flag overrides the agent's own environment.
+of_tasks() {
+	{
+		agent_proxy | sed -n "s/^$1=//p"
+		grep -zi '^MESOS_executor_environment_variables=' "/proc/$agent/environ" | tr '\0' '\n' |
+			sed -n "s/.*\"$1\" *: *\"\([^\"]*\)\".*/\1/p"
+	} | tail -n 1 | tr -d ' '
+}
+
+# is_proxied NAME: whether an HTTP client in a new command task would send the name to a proxy instead of looking it up.
+is_proxied() {
+	find_agent && [ -n "$(of_tasks http_proxy)$(of_tasks https_proxy)" ] || return 1
+	_exceptions=,$(of_tasks no_proxy), _domain=.$1
+	while [ "$_domain" != "${_domain#*.}" ]; do
+		_domain=${_domain#*.}
+		case $_exceptions in ",*," | *",$_domain,"* | *",.$_domain,"*) return 1 ;; esac
+	done
+}
+
 if ip route get "$resolver" 2>/dev/null | grep -q '^local '; then
-	echo "command $(try host.conf /proc/self/ns/net)"
+	if is_proxied "app.$app_domain" || is_proxied "app.$vip_domain"; then
+		echo "command proxied"
+	else
+		echo "command $(try host.conf /proc/self/ns/net)"
+	fi
 	echo "container $(try_containers)"
 else
 	echo "command no-route"

@@ -1,5 +1,6 @@
-"""Finds the files that take precedence over the proxy settings of mesosctl, and say something else.
+"""Finds the settings that take precedence over the proxy of mesosctl, and say something else.
 
+The tools' own files are read. Variables can come from anywhere, so the real environments are asked for them as well.
 Such a file belongs to the operator, so it is named and never changed. Its credentials are compared, but not shown.
 """
 
@@ -19,24 +20,25 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.proxy import ProxyOverride
 from mesosctl.model import Cluster, Host, Proxy, Role
-from mesosctl.tasks.proxy import maven, tools
-from mesosctl.tasks.proxy_url import with_login
+from mesosctl.tasks.proxy import agent, maven, tools
+from mesosctl.tasks.proxy_url import server, with_login
 
 VARIABLE = re.compile(r"""(?:^|[\s"'=])(https?|ftp)_proxy ?= ?["']?([^\s"';]*)""", re.IGNORECASE)
 APT = re.compile(r'^Acquire::(https?|ftp)::Proxy "(.+)";$', re.IGNORECASE | re.MULTILINE)
 READERS = {"profile": "login shells", "docker": "Docker", "maven": "Maven"}
 """Tools that people know by another name."""
+ENVIRONMENTS = {"login": "login shells", "ssh": "SSH commands", "unit": "systemd's units"}
 
 
 def gather(run: Run) -> dict[str, list[ProxyOverride]]:
     """The overrides on each host of a run."""
     if not run.cluster.proxy.configured:
         return {}
-    answers = ask(run, "proxy overrides", lambda host: program(run.cluster, host))
+    answers = ask(run, "proxy overrides", lambda host: program(run.cluster, host, with_environments=True))
     return {host.name: read(run.cluster.proxy, answers[host.name]) for host in run.hosts if host.name in answers}
 
 
-def program(cluster: Cluster, host: Host, root: str = "") -> str:
+def program(cluster: Cluster, host: Host, root: str = "", *, with_environments: bool = False) -> str:
     """The program for a host whose files are below `root`."""
     switches = asdict(cluster.proxy.tools)
     switches["docker"] &= host.has(Role.AGENT)
@@ -48,7 +50,10 @@ def program(cluster: Cluster, host: Host, root: str = "") -> str:
         "apt_conf": tools.APT_CONF,
         "drop_in": tools.DOCKER_DROP_IN,
     }
-    return script("inspection/proxy_overrides.sh", variables)
+    text = script("inspection/proxy_overrides.sh", variables)
+    if with_environments and cluster.proxy.tools.profile:
+        text += agent.functions() + script("inspection/proxy_environments.sh", {})
+    return text
 
 
 def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
@@ -62,7 +67,14 @@ def read(proxy: Proxy, answer: PrintedValues) -> list[ProxyOverride]:
             if ours and _normal(value) != _normal(ours):
                 overrides.append(_override("docker" if kind == "daemon.json" else kind, path, value, ours))
                 break
-    return overrides
+    of_environments: dict[str, ProxyOverride] = {}
+    for line in answer.all("environment"):
+        kind, content, path = [*line.split(" ", 2), ""][:3]
+        name, _, value = base64.b64decode(content).decode(errors="replace").partition("=")
+        ours = with_login(proxy, declared.get(name.lower().removesuffix("_proxy")))
+        if ours and _normal(value) != _normal(ours) and all(path != known.path for known in overrides):
+            of_environments.setdefault(path or kind, _of_environment(kind, path, name, _instead(value, ours)))
+    return [*overrides, *of_environments.values()]
 
 
 def _settings(kind: str, content: bytes) -> Iterator[tuple[str, str]]:
@@ -107,20 +119,30 @@ def _normal(address: str) -> str:
     return unquote(address).removeprefix("http://").rstrip("/")
 
 
-def _server(address: str) -> str:
-    """A proxy's address without anything that may be a password."""
-    return address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
+def _instead(value: str, ours: str) -> str:
+    if value.upper() in ("", "DIRECT", "FALSE"):
+        return "no proxy"
+    return "another login" if server(value) == server(ours) else server(value)
+
+
+def _of_environment(kind: str, path: str, variable: str, instead: str) -> ProxyOverride:
+    """`path` is "" if no file with that proxy was found."""
+    source = path or f"the variable {variable}"
+    message = f"{source} overrides the inventory's proxy for {ENVIRONMENTS[kind]}: it sets {instead}"
+    if kind != "unit":
+        fix = f"remove the proxy settings from {'that file' if path else 'the start-up files of the shell'}"
+    elif path:
+        fix = "remove the proxy settings from that file, and run: systemctl daemon-reexec"
+    else:
+        fix = f"run on the host: systemctl unset-environment {variable}"
+    return ProxyOverride(tool="profile", path=path, message=message, fix=fix)
 
 
 def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
-    if value.upper() in ("", "DIRECT", "FALSE"):
-        instead = "no proxy"
-    else:
-        instead = "another login" if _server(value) == _server(ours) else _server(value)
     fix = "remove the proxy settings from that file"
     if tool == "docker":
         fix += ", and restart Docker"
     elif tool == "maven":
         fix = "mesosctl proxy set puts the inventory's proxy first again"
-    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {instead}"
+    message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, ours)}"
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

@@ -204,6 +204,8 @@ def declared_way(cluster: Cluster, host: Host, tool: str, address: str) -> Way |
         return Way.DIRECT
     if no_proxy.covers(cluster, parts.hostname or ""):
         return Way.DIRECT
+    if no_proxy.is_built_in(cluster, parts.hostname or ""):
+        return Way.DIRECT if tool in ("curl", "wget", "python") else None
     given = {"http": proxy.http, "https": proxy.https}.get(parts.scheme, proxy.http or proxy.https)
     return Way.PROXY if given else None
 

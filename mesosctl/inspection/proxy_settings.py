@@ -15,8 +15,9 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
+from mesosctl.inspection.proxy_processes import AgentProxy
 from mesosctl.model import Cluster, Host, ProxyUrl, Role
-from mesosctl.tasks import no_proxy
+from mesosctl.tasks import no_proxy, proxy_url
 from mesosctl.tasks.proxy import maven
 from mesosctl.tasks.proxy import tools as proxy
 
@@ -40,11 +41,34 @@ class ToolSetting:
         return self.value == self.declared
 
 
-def gather(run: Run) -> dict[str, list[ToolSetting]]:
+def gather(run: Run, agents: Mapping[str, AgentProxy]) -> dict[str, list[ToolSetting]]:
     """The settings of each host of a run, by host; those of tools that are not installed are left out."""
     text = script("inspection/proxy_env.sh", {"home": "/root"}) + script("inspection/proxy_settings.sh", {})
     answers = ask(run, "proxy show", lambda host: text)
-    return {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
+    settings = {host.name: read(run.cluster, host, answers[host.name]) for host in run.hosts if host.name in answers}
+    for name in settings.keys() & agents.keys():
+        settings[name] += _of_agent(run.cluster, agents[name])
+    return settings
+
+
+def _of_agent(cluster: Cluster, running: AgentProxy) -> Iterator[ToolSetting]:
+    """What a running agent gives to new tasks."""
+    tools = cluster.proxy.tools
+    for tool, is_on, present in (
+        ("agent", tools.profile, running.variables),
+        ("containers", tools.containers, running.containers),
+    ):
+        wanted = dict(proxy_url.variables(cluster)) if is_on else {}
+        for key in dict.fromkeys([*wanted, *present]):
+            value, expected = _without_login(present.get(key, "")), _without_login(wanted.get(key, ""))
+            if value == expected and present.get(key) != wanted.get(key):
+                value += " (another login)"
+            yield ToolSetting(tool=tool, key=key, value=value, declared=expected)
+
+
+def _without_login(address: str) -> str:
+    """A password that was written by hand may have any character, and the address may lack its scheme."""
+    return re.sub(r"^(\w+://)?.*@", rf"\1{HIDDEN}@", address)
 
 
 def read(cluster: Cluster, host: Host, answer: PrintedValues) -> list[ToolSetting]:

@@ -24,10 +24,10 @@ DOWNLOAD_FAILURES = ("package-download", "package-unknown")
 """The causes of failures that a refused login can explain."""
 
 
-def gather(run: Run, hosts: Sequence[Host] | None = None) -> dict[str, list[ProxyTrial]]:
+def gather(run: Run, hosts: Sequence[Host] | None = None, proxy: Proxy | None = None) -> dict[str, list[ProxyTrial]]:
     """The trials of each host. One host goes first, and the others only if its login was not refused: a wrong password
-    from hundreds of hosts would lock the account."""
-    proxy = run.cluster.proxy
+    from hundreds of hosts would lock the account. A `proxy` is tried instead of the inventory's."""
+    proxy = proxy or run.cluster.proxy
     if not proxy.configured:
         return {}
     hosts, text = run.alive if hosts is None else hosts, program(proxy)
@@ -41,6 +41,11 @@ def gather(run: Run, hosts: Sequence[Host] | None = None) -> dict[str, list[Prox
 
 def refused(trials: Sequence[ProxyTrial]) -> ProxyTrial | None:
     return next((trial for trial in trials if trial.result is TrialResult.REFUSED), None)
+
+
+def has_failed(trials: Sequence[ProxyTrial]) -> bool:
+    """Whether it is certain that a host cannot use one of its proxies."""
+    return any(trial.result in (TrialResult.REFUSED, TrialResult.UNREACHABLE) for trial in trials)
 
 
 def program(proxy: Proxy) -> str:

@@ -93,6 +93,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _group_users(cluster, reader)
     _separation_of_tasks(cluster, reader)
     _registry_logins(cluster, reader)
+    _container_proxy(cluster, reader)
     ports.check(cluster, reader)
 
 
@@ -514,6 +515,12 @@ def _separation_of_tasks(cluster: Cluster, reader: SettingsReader) -> None:
     for key in ("no_new_privileges", "private_directories", "private_images"):
         if getattr(hardening, key) and cluster.distribution != "bundled":
             reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
+
+
+def _container_proxy(cluster: Cluster, reader: SettingsReader) -> None:
+    if cluster.proxy.tools.containers and cluster.distribution != "bundled":
+        message = "only the bundled agent passes the proxy to Docker tasks; set the variables in each app's `env`"
+        reader.complain(("proxy", "tools", "containers"), message, involved=(("distribution",),))
 
 
 def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:

@@ -76,13 +76,14 @@ NO_PROXY = Abbreviated(
 PROXY_TOOLS = Section(
     model.ProxyTools,
     "Tools whose proxy is set. Switching one off restores its previous settings.",
-    Key("profile", BOOLEAN, "The environment of login shells, /etc/profile.d/proxy.sh."),
+    Key("profile", BOOLEAN, "The environment of login shells, the fetcher and command tasks: /etc/profile.d/proxy.sh."),
     Key("wget", BOOLEAN, "wgetrc, of the system and of `users`."),
     Key("docker", BOOLEAN, "The Docker engine."),
     Key("maven", BOOLEAN, "Maven's settings.xml."),
     Key("git", BOOLEAN, "git's http.proxy and core.gitProxy."),
     Key("packages", BOOLEAN, "apt, dnf or yum."),
     Key("sudo", BOOLEAN, "Keep the proxy's variables through sudo."),
+    Key("containers", BOOLEAN, "The environment of Docker tasks; an app's own `env` wins. Needs the bundled runtime."),
 )
 
 

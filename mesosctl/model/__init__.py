@@ -216,6 +216,8 @@ class ProxyTools:
     packages: bool = True
     """apt, dnf or yum."""
     sudo: bool = True
+    containers: bool = False
+    """Docker tasks."""
 
 
 @frozen(kw_only=True)

@@ -45,9 +45,10 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             new_hosts_are_fit(context)
         if agent_logins.dropped_agents(context):
             refuse(agent_logins.cut_off_tasks(context), context.accepted)
+        if any("proxy" in step.stage.components for step in plan.steps):
+            proxy.review(context, command="bootstrap", overrides=context.preview)
 
     def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
-        proxy.warn(context, overrides=context.preview)
         if masters := _masters_to_tell(context):
             names = host_list([host.name for host in masters], 60)
             context.events.say(
@@ -74,12 +75,15 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
         if not (plan.upgrade or resumes):
             report = context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True)
             proxy.explain_failures(context, report)
+            proxy.name_outdated_apps(context)
             return canary.Upgraded(report=report)
         steps = [upgrade.keep_step({}), *plan.steps] if plan.upgrade else plan.steps
         before, canaries = (plan.upgrade.before, plan.upgrade.canaries) if plan.upgrade else ({}, ())
         if plan.upgrade and plan.upgrade.finalizes_earlier:
             canary.finalize_earlier(context)
-        return canary.roll_out(context, before, canaries, steps, implicit=True)
+        upgraded = canary.roll_out(context, before, canaries, steps, implicit=True)
+        proxy.name_outdated_apps(context)
+        return upgraded
 
 
 def _masters_to_tell(context: Context) -> list[Host]:

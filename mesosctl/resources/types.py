@@ -13,6 +13,9 @@ from typing import BinaryIO
 
 from mesosctl.frozen import frozen
 
+ANY_SERVICE = "*"
+"""In `reread_by`: the C library reads the file for every program."""
+
 
 @frozen(kw_only=True)
 class Resource:
@@ -21,6 +24,9 @@ class Resource:
     notify: tuple[str, ...] = ()
     """Services whose running process reads this; they are restarted when it changes. Also `apt-lists` for package
     sources, so that the next package installation refreshes the lists."""
+    reread_by: tuple[str, ...] = ()
+    """Services that read this again by themselves, and so need no restart. A service that opens a file must be here or
+    in `notify`: tests/cluster/test_readers.py traces them."""
 
     @property
     def id(self) -> str:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import binascii
 import os
 import re
+import shlex
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -309,8 +310,19 @@ class FileContent(_File):
         except OSError as error:
             return reader.error(mark, f"{file} cannot be read: {error.strerror}")
         except (ValueError, Wrong):
+            if "PEM" in self.expected and _is_der(file):
+                command = f"openssl x509 -inform der -in {shlex.quote(str(file))} -out certificate.pem"
+                return reader.error(mark, f"{file} is in DER format; convert it to PEM: {command}")
             return reader.error(mark, f"{file} has invalid content", expected=self.expected)
         return content
+
+
+def _is_der(file: Path) -> bool:
+    """Whether a file begins like a binary certificate: with an ASN.1 sequence whose length takes two bytes."""
+    if not os.path.isfile(file):
+        return False
+    with file.open("rb") as opened:
+        return opened.read(2) == b"\x30\x82"
 
 
 def _json_object(content: str) -> None:

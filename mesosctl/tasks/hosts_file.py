@@ -11,7 +11,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.resources.types import Block, Resource
+from mesosctl.resources.types import ANY_SERVICE, Block, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.templates import render
 
@@ -24,7 +24,7 @@ class Hosts(NamedTuple):
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    return [Block(path="/etc/hosts", name="hosts", content=_names(cluster))]
+    return [Block(path="/etc/hosts", name="hosts", content=_names(cluster), reread_by=(ANY_SERVICE,))]
 
 
 @once_per_cluster

@@ -13,10 +13,15 @@ from collections.abc import Iterable
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.tasks.common import is_address
-from mesosctl.text import bracketed
+from mesosctl.text import bracketed, host_list
 
 _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""
+
+ZONES = ("mesos", "l4lb.thisdcos.directory")
+"""The DNS zones of apps and VIPs. They are listed without `names` too, so that enabling names restarts no agent."""
+METADATA = ("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal")
+"""Where a cloud's instance learns about itself. Through a proxy it would get the proxy's identity, or nothing."""
 
 Network = ipaddress.IPv4Network | ipaddress.IPv6Network
 
@@ -41,8 +46,8 @@ def exact(cluster: Cluster) -> tuple[str, ...]:
 def for_environment(cluster: Cluster) -> str:
     """The value of no_proxy in the environment and in wgetrc: no spaces, which break wget."""
     no_proxy = cluster.proxy.no_proxy
-    domains = [form for domain in no_proxy.domains for form in (domain, f".{domain}")]
-    return ",".join(_once([*exact(cluster), *domains, *no_proxy.cidrs]))
+    domains = [form for domain in (*no_proxy.domains, *ZONES) for form in (domain, f".{domain}")]
+    return ",".join(_once([*exact(cluster), *METADATA, *domains, *no_proxy.cidrs, cluster.names.network]))
 
 
 @once_per_cluster
@@ -73,15 +78,26 @@ def covers(cluster: Cluster, target: str) -> bool:
     return target in exact(cluster) or below or _covered(cluster, target)
 
 
+def is_built_in(cluster: Cluster, target: str) -> bool:
+    """Whether shells and tasks reach a host name or address directly, whatever the inventory says."""
+    if target in METADATA:
+        return True
+    if is_address(target):
+        return ipaddress.ip_address(target) in ipaddress.ip_network(cluster.names.network)
+    return any(f".{target}".endswith(f".{zone}") for zone in ZONES)
+
+
 def warnings(cluster: Cluster) -> list[str]:
-    """Warnings about entries that a tool cannot express, one sentence each."""
-    proxy, messages = cluster.proxy, []
-    no_proxy, tools = proxy.no_proxy, proxy.tools
-    globs = [name for name in no_proxy.hosts if "*" in name]
-    if globs:
-        messages.append(
-            f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"
-        )
+    """Likely mistakes in the entries, one sentence each."""
+    globs = [name for name in cluster.proxy.no_proxy.hosts if "*" in name]
+    if not globs:
+        return []
+    return [f"no_proxy.hosts has {', '.join(globs)}: only Java supports wildcards; use a domain or a network instead"]
+
+
+def limitations(cluster: Cluster) -> list[str]:
+    """What some tools cannot make of correct entries, one sentence each."""
+    no_proxy, tools, messages = cluster.proxy.no_proxy, cluster.proxy.tools, []
     if no_proxy.cidrs:
         networks = ", ".join(no_proxy.cidrs)
         messages.append(
@@ -98,8 +114,8 @@ def warnings(cluster: Cluster) -> list[str]:
     outside = _outside(cluster)
     if tools.docker and outside:
         messages.append(
-            f"no network of no_proxy.cidrs covers {', '.join(outside)}, so adding a host will restart Docker; add "
-            "the hosts' network there"
+            f"no network of no_proxy.cidrs covers {host_list(outside, 60)}, so adding a host will restart Docker; "
+            "add the hosts' network there"
         )
     return messages
 

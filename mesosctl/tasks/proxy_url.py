@@ -18,6 +18,11 @@ def with_login(proxy: Proxy, url: ProxyUrl | None) -> str:
     return f"{url.scheme}://{percent(proxy.username)}{secret}@{endpoint(url.host, url.port)}/"
 
 
+def server(address: str) -> str:
+    """A proxy's address without anything that may be a password."""
+    return address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
+
+
 def login(proxy: Proxy) -> str:
     """`user:password` unencoded, "" if the proxy needs none."""
     if not proxy.username:
@@ -30,11 +35,16 @@ def password(proxy: Proxy) -> str:
 
 
 @once_per_cluster
-def environment(cluster: Cluster) -> tuple[tuple[str, str], ...]:
-    """The variables for a package manager that mesosctl starts, because ssh and sudo do not read profile.d."""
+def variables(cluster: Cluster) -> tuple[tuple[str, str], ...]:
+    """The proxy as variables of the environment, in lower case; none without a proxy."""
     proxy = cluster.proxy
-    if not proxy.configured or not proxy.tools.packages:
+    if not proxy.configured:
         return ()
     addresses = {"http_proxy": proxy.http, "https_proxy": proxy.https, "ftp_proxy": proxy.ftp}
-    variables = [(name, with_login(proxy, url)) for name, url in addresses.items() if url]
-    return (*variables, ("no_proxy", no_proxy.for_environment(cluster)))
+    proxies = [(name, with_login(proxy, url)) for name, url in addresses.items() if url]
+    return (*proxies, ("no_proxy", no_proxy.for_environment(cluster)))
+
+
+def environment(cluster: Cluster) -> tuple[tuple[str, str], ...]:
+    """The variables for a package manager that mesosctl starts, because ssh and sudo do not read profile.d."""
+    return variables(cluster) if cluster.proxy.tools.packages else ()

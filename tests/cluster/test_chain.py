@@ -5,6 +5,7 @@ Only the addresses differ. `make test` uses hosts that already have the large pa
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -132,6 +133,15 @@ def run_nginx(desk: Desk, hosts: Lab) -> None:
     eventually(lambda: "<title>Welcome to nginx!</title>" in page(f"http://{place}/"))
 
 
+def run_fetching_app(desk: Desk, uri: str) -> None:
+    """The app fetches a file, and calls a master by name. wget reads only the task's variables, not its own file."""
+    call = "wget --no-config --no-check-certificate -q -t 1 -O /dev/null https://master.mesos:5050/health"
+    command = f"{call}; echo status $?; sleep 3600"
+    app = {"id": "/fetching", "cmd": command, "cpus": 0.1, "mem": 64, "fetch": [{"uri": uri}]}
+    (desk.folder / "fetching.json").write_text(json.dumps(app))
+    desk.type("mesosctl app apply fetching.json")
+
+
 def reverse_the_lists(desk: Desk) -> None:
     inventory = desk.folder / "inventory.yaml"
     before = inventory.read_text()
@@ -156,14 +166,19 @@ def test_four_lines_and_three_commands_make_a_cluster(hosts: Lab, proxies: list[
         assert sum("/docker.io_" in request for request in first.requests()) == 2
     verify(desk, hosts)
 
+    index = re.findall(r"GET (\S+/InRelease)", "\n".join(first.requests()))[0]
+    run_fetching_app(desk, index)
+
     inventory.write_text(inventory.read_text().replace(first.url, second.url))
     lab_proxy.stop(first.folder)
-    desk.type(SET_PROXY)
-    index = re.findall(r"GET (\S+/InRelease)", "\n".join(first.requests()))[0]
+    assert "mesosctl app restart /fetching" in desk.type(SET_PROXY)
     for host in hosts.hosts:
         assert hosts.exec(host.name, ["wget", "-q", "-O", "/dev/null", index]).returncode == 0
     assert sum(index in request for request in second.requests()) == 5
     assert hosts.exec("h1", ["wget", "-q", "--no-proxy", "--tries=1", "-O", "/dev/null", index]).returncode != 0
+    desk.type("mesosctl app restart /fetching")
+    assert sum(index in request for request in second.requests()) == 6
+    eventually(lambda: "status 0" in desk.type("mesosctl app logs /fetching"))
 
     run_nginx(desk, hosts)
     reverse_the_lists(desk)

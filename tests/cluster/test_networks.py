@@ -11,6 +11,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from tests import lab_proxy
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
@@ -51,6 +52,7 @@ def test_a_cluster_runs_on_ipv6_and_docker_hides_nothing(cluster: Cluster) -> No
         cluster.sh(name, f"sysctl -qw net.ipv6.conf.all.disable_ipv6=0; ip address add {address}/64 dev eth0 nodad")
 
     cluster.sh("h1", f"ip address add {ROUTED}/32 dev eth0")
+    lab_proxy.stand_in(cluster.lab, "h1", f"{ROUTED}:3128")
     cluster.sh("h2", "systemctl stop docker.socket docker; ip link delete docker0; rm -rf /var/lib/docker/network")
     cluster.sh("h2", f"ip route add 172.16.0.0/15 via {cluster.lab.host('h1').address}")
     tools = dict.fromkeys(("profile", "docker", "maven", "git", "packages", "sudo"), False)

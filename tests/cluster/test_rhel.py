@@ -123,6 +123,19 @@ def test_the_host_is_fit_and_its_sources_are_reached(host: Cluster, site: Site) 
     assert findings["package-source"]["message"] == f"{site.outside}:{site.web_port} reached through the declared proxy"
 
 
+def test_dnf_itself_tries_the_repositories(host: Cluster, site: Site) -> None:
+    """Amazon Linux and Oracle Linux have variables in their servers' names."""
+    write(host, "/etc/dnf/vars/region", f"{site.outside}\n")
+    write(host, "/etc/dnf/vars/zone", f"{site.outside}\n")
+    regional = f"[regional]\nname=r\nbaseurl=http://$region:{site.web_port}/rocky/\n"
+    missing = f"[missing]\nname=m\nbaseurl=http://$zone:{site.web_port}/missing/\n"
+    write(host, "/etc/yum.repos.d/cloud.repo", regional + missing)
+    findings = host.report("check", expect=ExitCode.FAILED)["findings"]
+    host.sh("h1", "rm /etc/yum.repos.d/cloud.repo /etc/dnf/vars/region /etc/dnf/vars/zone")
+    [error] = [finding["message"] for finding in findings if finding["severity"] == "error"]
+    assert "repository missing: Status code: 404" in error
+
+
 @pytest.mark.slow
 def test_check_says_that_acme_needs_epel(host: Cluster) -> None:
     inventory = host.inventory.read_text()
@@ -268,7 +281,7 @@ def test_a_file_that_dnf_rejects_stays_as_it_was(cluster: Cluster, path: str, co
 
 def test_proxy_of_every_tool_and_back(cluster: Cluster, site: Site) -> None:
     shown = cluster.report("proxy", "show")["hosts"]["h1"]
-    assert {setting["tool"] for setting in shown} == {"profile", "dnf", "docker", "sudo"}
+    assert {setting["tool"] for setting in shown} == {"profile", "dnf", "docker", "sudo", "agent"}
     ways = {
         (route["tool"], route["way"]) for route in cluster.report("proxy", "test", "http://example.com/")["hosts"]["h1"]
     }

@@ -23,6 +23,8 @@ MASTERS, AGENTS = ("h1", "h2", "h3"), ("h4", "h5")
 
 MESOS = "/usr/local/etc/mesos"
 SBIN = "/usr/local/sbin"
+PROFILE = "/etc/profile.d/proxy.sh"
+AGENT_HAS_READ = "until grep -qs :3129 /proc/$(systemctl show -p MainPID --value mesos-agent)/environ; do sleep 1; done"
 
 
 @dataclass(frozen=True)
@@ -106,6 +108,12 @@ OF_AGENTS = [
         also="test_agent_runs test_registered",
     ),
     Break("test_agent_master", **edit(f"{MESOS}/mesos-agent-env.sh", "/^export MESOS_master=/s/:2181,/:2182,/")),
+    Break(
+        "test_agent_proxy",
+        f"sed -i s/:3128/:3129/ {PROFILE}; systemctl restart mesos-agent; {AGENT_HAS_READ}; "
+        f"sed -i s/:3129/:3128/ {PROFILE}",
+        repair="systemctl restart mesos-agent",
+    ),
     Break("test_agent_runs", **unit("mesos-agent", "stop", "start"), also="test_registered"),
     Break("test_engine_starts_with_the_host", **unit("docker", "disable", "enable")),
     Break("test_engine_answers", **unit("docker.socket docker", "stop", "start"), also="test_docker_proxy"),

@@ -21,6 +21,7 @@ from typing import Any
 import pytest
 
 from mesosctl.lab import ImageKind, Lab
+from tests import lab_proxy
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
@@ -75,8 +76,10 @@ def mesosctl(hosts: Lab, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
 
 
 @pytest.fixture(scope="module")
-def proxied(mesosctl: Mesosctl, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
-    """The program, for the same cluster behind a proxy that does not exist."""
+def proxied(hosts: Lab, mesosctl: Mesosctl, tmp_path_factory: pytest.TempPathFactory) -> Mesosctl:
+    """The program, for the same cluster behind a proxy that reaches nothing."""
+    for host in hosts.hosts:
+        lab_proxy.stand_in(hosts, host.name, "127.0.0.99:3128")
     return behind(mesosctl, tmp_path_factory.mktemp("proxied"), "http://127.0.0.99:3128")
 
 

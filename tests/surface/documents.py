@@ -46,7 +46,7 @@ TOUR = """
 1 check:
 0 proxy set: --yes
 0 proxy show:
-0 proxy test: http://web.invalid/
+1 proxy test: http://web.invalid/
 2 proxy unset: --dry-run
 0 selinux set: permissive --yes
 0 selinux show:

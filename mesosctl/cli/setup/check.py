@@ -123,10 +123,11 @@ def _lines(findings: Sequence[Problem], width: int, *, verbose: bool) -> Iterato
     for check_id in CHECKS:
         of_check = [finding for finding in findings if check_of(finding) == check_id]
         fine = [finding for finding in of_check if finding.severity is Severity.OK]
-        if fine and not verbose:
+        is_listed = verbose or check_id == "proxy-notes"  # notes have nothing but their text
+        if fine and not is_listed:
             yield _line(Severity.OK, check_id, host_list(_hosts(fine), width - 27) or "the cluster")
         for finding in merged(of_check):
-            if finding.severity is Severity.OK and not verbose:
+            if finding.severity is Severity.OK and not is_listed:
                 continue
             where = host_list(finding.hosts, width // 2) or "the cluster"
             yield from _wrapped(_line(finding.severity, check_id, f"{where}: "), finding.text, width)

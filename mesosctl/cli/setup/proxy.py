@@ -11,6 +11,7 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Iterator, Mapping, Sequence, Set
+from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -28,9 +29,10 @@ from mesosctl.cli.common import (
     run_options,
 )
 from mesosctl.cli.session import Session, exit_code
+from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
-from mesosctl.inspection import proxy_overrides, proxy_routes, proxy_settings, proxy_trial
+from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
 from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
 from mesosctl.inspection.proxy_settings import ToolSetting
 from mesosctl.operations.proxy import SetProxy, UnsetProxy, grouped
@@ -76,9 +78,9 @@ def set_(
 
     With a URL, that becomes the inventory's proxy; its login and exceptions stay.
 
-    The hosts try the proxy first. If it refuses the login, nothing is changed; if it cannot be reached, that is a
-    warning. Shows what will change and asks. If Docker's settings change, running engines are restarted: one first,
-    then the others in batches. Containers keep running; any that cannot are listed before you are asked.
+    The hosts try the proxy first. Nothing is changed if it refuses the login, or if no host reaches it while the
+    present one works. Shows what will change and asks. Agents and Docker restart if their settings change: one first,
+    then the others in batches. Tasks keep running; the apps that still have the previous settings are listed.
     """
     session = Session(inventory, options)
     if not (url or session.cluster.proxy.configured or session.cluster.proxy.ca):
@@ -97,7 +99,7 @@ def set_(
 def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOptions) -> ExitCode:
     """Remove the proxy settings and restore the files as they were before.
 
-    Restarts Docker in the same way as `proxy set`.
+    Restarts agents and Docker in the same way as `proxy set`.
     """
     session = Session(inventory, options)
     return session.finish(session.perform(UnsetProxy(), yes=yes, dry_run=dry_run, diff=diff).report)
@@ -107,15 +109,17 @@ def unset(inventory: Path, dry_run: bool, diff: bool, yes: bool, options: RunOpt
 @inventory_option
 @run_options
 def show(inventory: Path, options: RunOptions) -> ExitCode:
-    """Show the proxy settings that the tools on the hosts use, next to the declared ones.
+    """Show the proxy settings that tools and running agents use, next to the declared ones.
 
     Exits with 0 if they match, otherwise with 1. Credentials are not shown.
     """
     session = Session(inventory, options)
     settings: dict[str, list[ToolSetting]] = {}
     overrides: dict[str, list[ProxyOverride]] = {}
+    agents: dict[str, proxy_processes.AgentProxy] = {}
     with session.run("proxy show") as run:
-        settings = proxy_settings.gather(run)
+        agents = proxy_processes.gather(run, with_tasks=not options.for_programs)
+        settings = proxy_settings.gather(run, agents)
         overrides = proxy_overrides.gather(run)
     if options.for_programs:
         _print_document(session, run.report, hosts=settings, overrides=overrides)
@@ -125,6 +129,9 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
             click.echo(line)
         if settings and not any(settings.values()):
             click.echo("no proxy is declared or set")
+        with closing(ClusterApis(session.cluster, via_ssh=True)) as apis:
+            if apps := proxy_processes.outdated_apps(agents.values(), apis):
+                click.secho(proxy_processes.restart_advice(apps), fg="yellow")
         _print_overrides(overrides)
         _print_failures(run.report)
     fine = all(setting.as_declared for of_host in settings.values() for setting in of_host) and not any(
@@ -142,8 +149,8 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
 
     The hosts send the inventory's login to the proxy. Then they run the tools with their current settings, but without
     network access: nothing is sent to the URLs. Without URLs, an external address, every entry of no_proxy and every
-    node are tested. Exits with 1 if the proxy refuses the login, another file overrides the settings, or a tool takes
-    another route than declared although it could be configured to.
+    node are tested. Exits with 1 if the proxy cannot be reached or refuses the login, another file overrides the
+    settings, or a tool takes another route than declared although it could be configured to.
     """
     session = Session(inventory, options)
     wanted = [_checked(url) for url in urls] or proxy_routes.addresses(session.cluster)
@@ -164,7 +171,7 @@ def test(urls: tuple[str, ...], inventory: Path, options: RunOptions) -> ExitCod
         _print_overrides(overrides)
         _print_failures(run.report)
     wrong = any(route.wrong for of_host in routes.values() for route in of_host)
-    wrong = wrong or any(overrides.values()) or any(map(proxy_trial.refused, trials.values()))
+    wrong = wrong or any(overrides.values()) or any(map(proxy_trial.has_failed, trials.values()))
     return exit_code(run.report) or (ExitCode.FAILED if wrong else ExitCode.OK)
 
 

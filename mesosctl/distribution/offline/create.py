@@ -89,7 +89,7 @@ class BundleMaker:
         runtimes = []
         for platform in self._platforms():
             tell(f"Mesos for Python {platform.python[0]}.{platform.python[1]}", 0, 0)
-            packed = bundled.bundle(platform, self.cluster.state_dir / "bundles", self.cluster.proxy.authorities)
+            packed = bundled.bundle(platform, self.cluster.state_dir / "bundles", self.cluster)
             name = f"runtime/{packed.sha256}.tar.gz"
             files[name] = packed.path
             runtimes.append(BundledRuntime(file=name, version=__version__, **asdict(platform)))

@@ -54,6 +54,7 @@ def findings(
             results += _host_findings(HostView(cluster, host, facts, clock))
     results.append(_authentication(cluster))
     results += _volume_trash(cluster)
+    results += proxy.notes(cluster)
     results += defaults.findings(cluster)
     results += zookeeper_tls.findings(cluster, all_facts)
     results += security.findings(cluster, all_facts)

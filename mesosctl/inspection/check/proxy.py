@@ -9,7 +9,10 @@ from mesosctl.engine.run import Run
 from mesosctl.facts.proxy import ProxyFacts, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_trial
 from mesosctl.inspection.check import HostView
-from mesosctl.problems import Problem
+from mesosctl.model import Cluster
+from mesosctl.problems import Problem, Severity
+from mesosctl.tasks import no_proxy
+from mesosctl.tasks.proxy import tools
 
 
 def gather(run: Run) -> None:
@@ -34,3 +37,14 @@ def findings(view: HostView) -> Iterator[Problem]:
         yield view.warning("proxy-override", override.message, override.fix)
     if view.cluster.proxy.configured and not facts.overrides:
         yield view.ok("proxy-override", "no other file sets another proxy")
+
+
+def notes(cluster: Cluster) -> Iterator[Problem]:
+    """What stays true of correct settings, and is therefore no warning."""
+    if cluster.proxy.configured:
+        for note in (
+            *no_proxy.limitations(cluster),
+            *tools.mirror_notes(cluster).values(),
+            *tools.login_notes(cluster),
+        ):
+            yield Problem("proxy-notes", (), note, severity=Severity.OK)

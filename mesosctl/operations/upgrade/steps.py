@@ -56,6 +56,7 @@ FEATURES = {
     "users": "logins.py",
     "limits": "limits.py",
     "serving": "runtime/marathon/core/serving.py",
+    "container_proxy": "runtime/agent/container_proxy.py",
     "ingress_policy": "runtime/ingress/proofs.py",
     "moves": "marathon_model/answers/residents.py",
     "resizing": "marathon_model/volume_changes.py",

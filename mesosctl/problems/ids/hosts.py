@@ -70,6 +70,16 @@ IDS = (
         advice="Correct `proxy.username` and `proxy.password`. Accept it if the proxy will get the new password later.",
         aliases=("proxy",),
     ),
+    declare(
+        IdKind.REFUSAL,
+        "proxy-unreachable",
+        meaning="A working proxy would be replaced by one that [no host reaches](../proxy.md#the-trial).",
+        advice="Correct its address. Accept it if the new proxy will start later.",
+    ),
+    declare(IdKind.CAUSE, "proxy-unreachable", meaning="Hosts cannot connect to the inventory's proxy."),
+    declare(
+        IdKind.CAUSE, "proxy-outdated", meaning="A running agent gives new tasks other proxy settings than declared."
+    ),
     declare(IdKind.CAUSE, "names", meaning="An installed host no longer resolves the name of another."),
     declare(IdKind.CAUSE, "python-replaced", meaning="The Python that the runtime was installed for is gone."),
 )

@@ -115,6 +115,12 @@ IDS = (
     ),
     declare(
         IdKind.PREFLIGHT,
+        "proxy-notes",
+        meaning="What follows from the proxy's settings.",
+        method="Names exceptions that a tool cannot express, mirrors behind the proxy, and who can read the login.",
+    ),
+    declare(
+        IdKind.PREFLIGHT,
         "package-source",
         meaning="Packages can be downloaded, through the declared proxy if there is one.",
         method="Downloads the first file of each server that the package manager uses, with the package manager's own "

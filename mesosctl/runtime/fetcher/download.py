@@ -27,18 +27,19 @@ _AUTHORIZATION = "Authorization"
 
 def download(uri: str, file: IO[bytes], stall_seconds: float, frameworks_home: str) -> None:
     """Write the content of a URI to a file. Raises FetchError."""
-    shown = without_login(uri)
+    shown, route = without_login(uri), _Route()
     try:
         scheme = urlsplit(shown).scheme if "://" in shown else ""
         if scheme in _REMOTE:
-            _get(uri, file, stall_seconds)
+            _get(uri, file, stall_seconds, route)
         elif scheme in ("", "file"):
             with open(_local(shown, scheme, frameworks_home), "rb") as source:
                 shutil.copyfileobj(source, file, _CHUNK_BYTES)
         else:
             raise FetchError(f"Failed to fetch '{shown}': URIs of the scheme '{scheme}' are not supported")
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise FetchError(f"Failed to fetch '{shown}': {_reason(error)}") from None
+        way = f" (through the proxy {route.proxy})" if route.proxy else ""
+        raise FetchError(f"Failed to fetch '{shown}': {_reason(error)}{way}") from None
 
 
 def _local(uri: str, scheme: str, frameworks_home: str) -> str:
@@ -57,13 +58,26 @@ def _local(uri: str, scheme: str, frameworks_home: str) -> str:
     return os.path.join(frameworks_home, uri)
 
 
-def _get(uri: str, file: IO[bytes], stall_seconds: float) -> None:
+def _get(uri: str, file: IO[bytes], stall_seconds: float, route: _Route) -> None:
     # A new opener: the shared one keeps the proxies that it found first.
-    with urllib.request.build_opener(_Redirects).open(_request(uri), timeout=stall_seconds) as answer:
+    with urllib.request.build_opener(_Redirects, route).open(_request(uri), timeout=stall_seconds) as answer:
         expected = answer.headers.get("Content-Length")
         shutil.copyfileobj(answer, file, _CHUNK_BYTES)
         if expected is not None and file.tell() != int(expected):
             raise ValueError(f"the download ended after {file.tell()} of {expected} bytes")
+
+
+class _Route(urllib.request.BaseHandler):
+    """Notes the proxy of the latest request. A redirect may take another way than the first."""
+
+    proxy = ""
+    """Its host and port; "" for a direct connection."""
+
+    def default_open(self, request: urllib.request.Request) -> None:
+        server = request.full_url.partition("://")[2].partition("/")[0]
+        address = urllib.request.getproxies().get(urlsplit(request.full_url).scheme, "")
+        is_direct = urllib.request.proxy_bypass(server)
+        self.proxy = "" if is_direct else address.rpartition("@")[2].rpartition("://")[2].rstrip("/")
 
 
 def _request(uri: str) -> urllib.request.Request:

@@ -61,8 +61,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *haproxy_package(cluster, facts, *acme.packages(cluster)),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=data_dir, mode="0700", service=SERVICE, key="ingress.data_dir", entries=DATA_ENTRIES),
-        *(File(path=path, content=content, mode="0600") for path, content in plain_files.items()),
-        *(File(path=path, content=content, mode="0600", secret=True) for path, content in secret_files.items()),
+        *(File(path=path, content=content, mode="0600", reread_by=(SERVICE,)) for path, content in plain_files.items()),
+        *(
+            File(path=path, content=content, mode="0600", secret=True, reread_by=(SERVICE,))
+            for path, content in secret_files.items()
+        ),
         *(FileReverted(path=path) for path in written_files(facts) if path not in (*plain_files, *secret_files)),
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),
         Service(name=SERVICE, manager=facts.init, ready=ready, member=f"! {{ {ready}; }} || echo serving", start=False),

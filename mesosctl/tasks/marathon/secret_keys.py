@@ -24,7 +24,11 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     if not host.has(Role.MARATHON):
         return [FileReverted(path=_path(cluster))] if present and set(present) <= set(cluster.secret_keys) else []
     keys = merge_keys(present, cluster.secret_keys if are_used(cluster) else ())
-    return [File(path=_path(cluster), content=format_keys(keys), mode="0600", secret=True)] if keys else []
+    return (
+        [File(path=_path(cluster), content=format_keys(keys), mode="0600", secret=True, reread_by=("marathon",))]
+        if keys
+        else []
+    )
 
 
 def _path(cluster: Cluster) -> str:

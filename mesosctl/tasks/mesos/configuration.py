@@ -73,7 +73,9 @@ READ_BY = {
     registry_logins.FILE: ("mesos-agent",),
     **mesos_security.READ_BY,
 }
-"""The services whose process has read a file; the other files are for the start scripts."""
+"""The services whose process has read a file."""
+REREAD = ("browser-hosts", mesos_security.REVOKED)
+"""The files that the bundled programs read again when they change."""
 
 SECRET = mesos_security.SECRET | {"zk", "zk-logins", "http-logins", registry_logins.FILE}
 """The files that hold keys or passwords."""
@@ -355,7 +357,14 @@ def _files(directory: str, wanted: Mapping[str, ConfigurationFile | None], servi
         path = f"{directory}/{name}"
         notify = tuple(program for program in READ_BY.get(name, ()) if program in services)
         files.append(
-            File(path=path, content=entry.content, mode=entry.mode, notify=notify, secret=name in SECRET)
+            File(
+                path=path,
+                content=entry.content,
+                mode=entry.mode,
+                notify=notify,
+                reread_by=services if name in REREAD else (),
+                secret=name in SECRET,
+            )
             if entry
             else FileReverted(path=path, notify=notify)
         )

@@ -51,8 +51,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     contents[f"{configuration_directory(cluster)}/{USERS}"] = (
         format_users(users) if users and any(contents.values()) else ""
     )
+    readers = {
+        _path(cluster, program.role): (program.service,) for program in runtime_programs.ALL if program.role in FILES
+    }
     return [
-        File(path=path, content=content, mode="0600", secret=True) if content else FileReverted(path=path)
+        File(path=path, content=content, mode="0600", secret=True, reread_by=readers.get(path, ()))
+        if content
+        else FileReverted(path=path)
         for path, content in contents.items()
     ]
 

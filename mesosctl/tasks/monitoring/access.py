@@ -23,6 +23,7 @@ FOLDER = "/etc/mesos-node-exporter"
 CERTIFICATE, KEY, EXPORTER_WEB = (f"{FOLDER}/{name}" for name in ("certificate.pem", "key.pem", "web.yml"))
 FILES = (CERTIFICATE, KEY, EXPORTER_WEB)
 """Those of every host. Prometheus uses the same certificate."""
+_READERS = ("mesos-node-exporter", "mesos-prometheus", "mesos-alertmanager")
 ALERTS = "mesosctl-alerts"
 """Prometheus' login at Alertmanager. `METRICS` must not open it: its API silences alerts and shows webhooks' URLs."""
 GOSSIP_NAME = "mesos-alertmanager"
@@ -93,7 +94,7 @@ def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
     assert certified
     contents = (*certified.identity, _web_configuration(cluster, {METRICS: password(cluster)}))
     return [
-        File(path=path, content=content, mode="0640", group=USER, secret=True)
+        File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)
         for path, content in zip(FILES, contents, strict=True)
     ]
 

@@ -93,7 +93,7 @@ def files(cluster: Cluster, host: Host) -> list[Resource]:
     secrets = _secrets(cluster, jobs)
     return [
         *(
-            File(path=path, content=secrets[path], mode="0640", group=USER, secret=True)
+            File(path=path, content=secrets[path], mode="0640", group=USER, secret=True, reread_by=(SERVICE,))
             if path in secrets
             else FileReverted(path=path)
             for path in SECRET_FILES

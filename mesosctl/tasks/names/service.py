@@ -113,7 +113,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *_packages(cluster, facts),
         Directory(path=FOLDER, mode="0700"),
         Directory(path=declared.data_dir, mode="0700", service=SERVICE, key="names.data_dir", entries=DATA_ENTRIES),
-        File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True),
+        File(path=SETTINGS_FILE, content=_settings(cluster), mode="0600", secret=True, reread_by=(SERVICE,)),
         File(path=NETWORK_SCRIPT, content=network_script(declared, has_ufw=has_ufw), notify=(SERVICE,)),
         NETWORK,
         File(path=UNIT, content=render(UNIT[1:], unit), notify=(SERVICE,)),

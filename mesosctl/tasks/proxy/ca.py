@@ -28,7 +28,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     head = f"names={quote(' '.join(anchors))}\n{_functions()}"
     writes = "".join(f"anchor {name} {quote(pem)} && " for name, pem in anchors.items())
     readers = ["apt-lists"] if facts.package_manager == "apt" else []
-    if cluster.proxy.tools.docker and (host.has(Role.AGENT) or facts.docker_engine.running):
+    if cluster.proxy.tools.docker and host.has(Role.AGENT):
         readers.append(facts.docker_engine.service)  # it may keep the store that it read first
     if alertmanager.runs_on(cluster, host):
         readers.append(alertmanager.SERVICE)  # likewise

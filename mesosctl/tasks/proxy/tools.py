@@ -8,6 +8,7 @@ and apt-transport-http(1); dnf.conf(5); git-config(1) core.gitProxy; socat(1) PR
 from __future__ import annotations
 
 from typing import NamedTuple
+from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
@@ -16,7 +17,7 @@ from mesosctl.resources.types import Block, Command, Directory, File, FileRevert
 from mesosctl.tasks import no_proxy, socat
 from mesosctl.tasks.common import NoInput, User, user_of
 from mesosctl.tasks.docker import restart as docker_restart
-from mesosctl.tasks.proxy import ca
+from mesosctl.tasks.proxy import agent, ca
 from mesosctl.tasks.proxy import maven as maven_settings
 from mesosctl.tasks.proxy_url import login, password, with_login
 from mesosctl.templates import render
@@ -25,7 +26,7 @@ from mesosctl.text import bracketed
 
 TITLE = "Proxy"
 
-PROFILE = "/etc/profile.d/proxy.sh"
+PROFILE = agent.PROFILE
 SUDOERS = "/etc/sudoers.d/mesosctl-proxy"
 GITPROXY = "/usr/bin/gitproxy"
 GITPROXY_LOGIN = "/etc/gitproxy.auth"
@@ -110,7 +111,7 @@ class GitProxy(NamedTuple):
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *ca.resources(cluster, host, facts),
-        *_profile(cluster),
+        *_profile(cluster, readers=(agent.SERVICE,) if host.has(Role.AGENT) else ()),
         *_wget(cluster, facts),
         *_docker(cluster, host, facts),
         *_maven(cluster, facts),
@@ -118,12 +119,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         *_gitproxy(cluster, socat_may_be_old=socat.may_be_old(facts)),
         *_packages(cluster, facts),
         *_sudo(cluster),
+        *agent.resources(cluster, host, facts),
         *_strangers(cluster, facts),
     ]
 
 
 def warnings(cluster: Cluster) -> list[str]:
-    """Warnings about the proxy's settings, one sentence each."""
+    """Likely mistakes in the proxy's settings, one sentence each."""
     proxy, tools = cluster.proxy, cluster.proxy.tools
     if not proxy.configured:
         return []
@@ -135,19 +137,37 @@ def warnings(cluster: Cluster) -> list[str]:
         messages.append(
             f"wget and git:// cannot speak TLS to a proxy ({tls[0]}): most proxies are reached with http://"
         )
-    if proxy.username:
-        readable = {
-            "profile.d": tools.profile,
-            "/etc/wgetrc, /etc/wget2rc": tools.wget,
-            "/etc/gitconfig": tools.git,
-            "dnf.conf (RHEL family)": tools.packages,
-        }
-        names = [name for name, on in readable.items() if on]
-        if names:
-            messages.append(f"every user of the hosts can read the proxy's credentials in {', '.join(names)}")
     if tools.git and not login(proxy).isascii():
         messages.append("socat 1.7 garbles credentials with non-ASCII characters, so the proxy will refuse git://")
     return messages
+
+
+def login_notes(cluster: Cluster) -> list[str]:
+    """Who can read the proxy's login."""
+    proxy, tools = cluster.proxy, cluster.proxy.tools
+    readable = {
+        "profile.d": tools.profile,
+        "/etc/wgetrc, /etc/wget2rc": tools.wget,
+        "/etc/gitconfig": tools.git,
+        "dnf.conf (RHEL family)": tools.packages,
+    }
+    names = [name for name, is_on in readable.items() if is_on]
+    if not (proxy.configured and proxy.username and names):
+        return []
+    return [f"every user of the hosts can read the proxy's credentials in {', '.join(names)}"]
+
+
+def mirror_notes(cluster: Cluster) -> dict[str, str]:
+    """A note for each of Docker's mirrors that is reached through the proxy, which may refuse internal addresses."""
+    proxy, notes = cluster.proxy, {}
+    for mirror in cluster.docker.mirrors if proxy.tools.docker else ():
+        url = urlsplit(mirror)
+        if (proxy.https if url.scheme == "https" else proxy.http) and not no_proxy.covers(cluster, url.hostname or ""):
+            notes[mirror] = (
+                f"Docker reaches the mirror {mirror} through the proxy; if it is internal, add {url.hostname} to "
+                "no_proxy"
+            )
+    return notes
 
 
 def unmergeable(cluster: Cluster, facts: Facts) -> dict[str, str]:
@@ -191,11 +211,11 @@ def _on(cluster: Cluster, tool: bool) -> bool:
 
 
 @once_per_cluster
-def _profile(cluster: Cluster) -> list[Resource]:
+def _profile(cluster: Cluster, *, readers: tuple[str, ...]) -> list[Resource]:
     if not _on(cluster, cluster.proxy.tools.profile):
-        return [FileReverted(path=PROFILE)]
+        return [FileReverted(path=PROFILE, notify=readers)]
     values = _variables(cluster, no_proxy.for_environment(cluster))
-    return [File(path=PROFILE, content=render(PROFILE[1:], values))]
+    return [File(path=PROFILE, content=render(PROFILE[1:], values), notify=readers)]
 
 
 def _wget(cluster: Cluster, facts: Facts) -> list[Resource]:
@@ -228,7 +248,7 @@ def _wgetrcs(cluster: Cluster) -> tuple[str, str]:
 
 def _docker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     """Docker runs on agents. Its unit reads the drop-in, and on the RHEL family perhaps a file of variables, which
-    then takes precedence. A plain init script reads only such a file."""
+    then takes precedence if it sets a proxy. A plain init script reads only such a file."""
     on = _on(cluster, cluster.proxy.tools.docker) and host.has(Role.AGENT)
     engine = facts.docker_engine
     readers = (engine.service,)
@@ -351,11 +371,17 @@ def _packages(cluster: Cluster, facts: Facts) -> list[Resource]:
         return [File(path=APT_CONF, content=_apt_conf(cluster), mode=mode, notify=("apt-lists",))]
     if facts.package_manager not in DNF_CONF:
         return []
+    return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=dnf_conf(cluster))]
+
+
+@once_per_cluster
+def dnf_conf(cluster: Cluster) -> str:
+    """Our lines in dnf.conf."""
+    proxy = cluster.proxy
     url = proxy.https or proxy.http
-    content = ""
-    if on and url:
-        content = render("etc/dnf/dnf.conf", Dnf(str(url), proxy.username or "", password(proxy)))
-    return [Block(path=DNF_CONF[facts.package_manager], name="proxy", content=content)]
+    if not (url and proxy.tools.packages):
+        return ""
+    return render("etc/dnf/dnf.conf", Dnf(str(url), proxy.username or "", password(proxy)))
 
 
 @once_per_cluster

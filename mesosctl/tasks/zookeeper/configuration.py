@@ -123,14 +123,15 @@ def _retired(facts: Facts) -> list[Resource]:
 def _zoo_cfgs(cluster: Cluster, facts: Facts, present: Mapping[str, str] | None) -> list[Resource]:
     """The configuration, and the future one if the server has to move."""
     path, template, notify = f"{CONF}/zoo.cfg", "etc/zookeeper/conf/zoo.cfg", ("zookeeper",)
+    askers = ("mesos-metrics",)
     declared = zookeeper_place.declared(cluster)
     final = render(template, _zoo_cfg(cluster, declared))
     if present is None:
         given_up = [FileReverted(path=f"{path}.next")] if f"{path}.next" in facts.zookeeper.records else []
-        return [File(path=path, content=final, notify=notify), *given_up]
+        return [File(path=path, content=final, notify=notify, reread_by=askers), *given_up]
     now = render(template, _zoo_cfg(cluster, present))
     return [
-        File(path=path, content=now, notify=notify),
+        File(path=path, content=now, notify=notify, reread_by=askers),
         File(path=f"{path}.next", content=final, notify=notify),
     ]
 

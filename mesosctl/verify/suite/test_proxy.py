@@ -13,7 +13,7 @@ from testinfra.host import Host
 
 from mesosctl.engine.scripts import TELL
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import proxy_overrides
+from mesosctl.inspection import proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
 from mesosctl.model import Host as Node
 from mesosctl.text import bracketed
@@ -95,11 +95,16 @@ def variables(text: str) -> dict[str, str]:
     return {name: value for name, _, value in (line.partition("=") for line in text.splitlines())}
 
 
+def answer_to(host: Host, program: str) -> PrintedValues:
+    answer = PrintedValues("-")
+    for line in host.check_output(f"n=-\n{TELL}{program}").splitlines():
+        answer.line(line)
+    return answer
+
+
 def not_overridden(host: Host, node: Node, cluster: Cluster, name: str) -> None:
     """Fails with the path of a file that takes precedence for a tool: `plan` would find nothing to change."""
-    answer = PrintedValues("-")
-    for line in host.check_output(f"n=-\n{TELL}{proxy_overrides.program(cluster, node)}").splitlines():
-        answer.line(line)
+    answer = answer_to(host, proxy_overrides.program(cluster, node, with_environments=name == "profile"))
     overrides = [override for override in proxy_overrides.read(cluster.proxy, answer) if override.tool == name]
     if overrides:
         raise AssertionError("; ".join(f"{override.message} ({override.fix})" for override in overrides))
@@ -120,6 +125,16 @@ def test_login_shell_direct(host: Host, cluster: Cluster) -> None:
     present = variables(host.check_output("env -i HOME=/root PATH=/usr/bin:/bin sh -l -c env"))
     no_proxy(present.get("no_proxy", ""), cluster)
     no_proxy(present.get("NO_PROXY", ""), cluster)
+
+
+@check(Role.AGENT, when=lambda cluster: tool("profile")(cluster) or tool("containers")(cluster))
+def test_agent_proxy(host: Host, cluster: Cluster) -> None:
+    """The running agent gives the proxy to its fetcher and to new tasks"""
+    running = proxy_processes.read(answer_to(host, proxy_processes.program()))
+    if running is None:
+        pytest.skip("the agent is not running")
+    if deviations := list(proxy_processes.deviations(cluster, running)):
+        raise AssertionError("; ".join(deviations))
 
 
 # wget and wget2 say whom they try to reach, each in its own words. Cut off from any network they reach nobody.

@@ -16,9 +16,13 @@ from urllib.request import proxy_bypass_environment  # type: ignore[attr-defined
 import pytest
 
 from mesosctl.facts import Facts, assumed
+from mesosctl.facts.docker import DockerFacts
+from mesosctl.inspection import proxy_present
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
+from mesosctl.runtime.agent import container_proxy
+from mesosctl.runtime.names import records
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.proxy import maven as maven_settings
 from mesosctl.tasks.proxy import tools as proxy
@@ -79,11 +83,41 @@ def test_profile_is_read_by_shells(tmp_path: Path, shell: str) -> None:
     )
     values = dict(item.split("=", 1) for item in environment.stdout.decode().split("\0") if "=" in item)
     assert all(credentials(values[name]) == ("ann o'hara", PASSWORD) for name in names[:6])
-    assert (
-        values["no_proxy"]
-        == values["NO_PROXY"]
-        == ("localhost,127.0.0.1,m1,10.0.0.1,a1,192.168.7.9,corp.example,.corp.example,10.0.0.0/8,172.16.0.0/12")
-    )
+    assert values["no_proxy"] == values["NO_PROXY"]
+    assert values["no_proxy"].split(",") == [
+        *("localhost", "127.0.0.1", "m1", "10.0.0.1", "a1", "192.168.7.9"),
+        *("169.254.169.254", "fd00:ec2::254", "100.100.100.200", "metadata.google.internal"),
+        *("corp.example", ".corp.example", "mesos", ".mesos", "l4lb.thisdcos.directory", ".l4lb.thisdcos.directory"),
+        *("10.0.0.0/8", "172.16.0.0/12", "198.19.240.0/20"),
+    ]
+
+
+def test_tasks_reach_every_zone_of_the_names_directly() -> None:
+    proxies = {"no": no_proxy.for_environment(cluster())}
+    assert all(proxy_bypass_environment(f"web.marathon.{zone}:80", proxies) for zone in records.ZONES)
+
+
+@pytest.mark.parametrize("change", [{}, {"http": None, "https": None, "ftp": None}])
+def test_only_agents_restart_for_the_profile(change: dict[str, object]) -> None:
+    readers = [resources(cluster(**change), host=host)[f"file {proxy.PROFILE}"].notify for host in ("a1", "m1")]
+    assert readers == [("mesos-agent",), ()]
+
+
+def test_the_authority_restarts_docker_only_on_agents() -> None:
+    facts = replace(assumed("redhat"), docker_engine=DockerFacts(running=True))
+    declared = (resources(cluster(ca="-----BEGIN"), facts, host) for host in ("a1", "m1"))
+    assert [found["the proxy's certificate authority"].notify for found in declared] == [("docker",), ()]
+
+
+def test_containers_get_the_variables_that_they_do_not_set(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    file = f"file {container_proxy.FILE}"
+    assert file not in resources(cluster())
+    monkeypatch.setattr(container_proxy, "FILE", tmp_path / "file")
+    assert container_proxy.container_proxy([]) == {}
+    (tmp_path / "file").write_text(content(resources(cluster(tools=ProxyTools(containers=True))), file))
+    variables = container_proxy.container_proxy(["HTTP_PROXY", "ftp_proxy"])
+    assert set(variables) == {"https_proxy", "HTTPS_PROXY", "no_proxy", "NO_PROXY"}
+    assert credentials(variables["HTTPS_PROXY"]) == ("ann o'hara", PASSWORD)
 
 
 def test_urllib_goes_direct_where_it_should() -> None:
@@ -317,8 +351,17 @@ def test_every_spelling_of_the_password_is_masked() -> None:
             assert "p%%40" not in mask(resource.content)
 
 
-def test_warnings_name_what_tools_cannot_express() -> None:
-    text = "\n".join(proxy.warnings(cluster()))
+def test_correct_settings_get_no_warning() -> None:
+    assert proxy.warnings(cluster(password=Secret("env:PROXY", "ascii"))) == []
+
+
+def test_only_mirrors_behind_the_proxy_get_a_note() -> None:
+    docker = replace(cluster().docker, mirrors=("https://hub.corp.example", "https://hub.example:5000"))
+    assert list(proxy.mirror_notes(replace(cluster(), docker=docker))) == ["https://hub.example:5000"]
+
+
+def test_advice_names_what_tools_cannot_express() -> None:
+    text = "\n".join([*proxy.warnings(cluster()), *proxy.login_notes(cluster()), *no_proxy.limitations(cluster())])
     for part in (
         "urllib",
         "apt does not support domains",
@@ -334,3 +377,11 @@ def test_warnings_name_what_tools_cannot_express() -> None:
 def test_a_proxy_for_http_alone_gets_a_warning():
     assert "proxy.https is not set" in "\n".join(proxy.warnings(cluster(https=None)))
     assert "proxy.https is not set" not in "\n".join(proxy.warnings(cluster()))
+
+
+@pytest.mark.parametrize("path", [proxy.PROFILE, proxy.APT_CONF, proxy.DOCKER_DROP_IN, str(container_proxy.FILE)])
+def test_the_present_proxy_is_read_back_from_each_file(path: str) -> None:
+    present = proxy_present.read(content(resources(cluster(tools=ProxyTools(containers=True))), f"file {path}"))
+    assert (present.http, present.https, present.username) == (URL, URL, "ann o'hara")
+    assert present.password
+    assert present.password.reveal() == PASSWORD

@@ -18,7 +18,7 @@ import mesosctl
 from mesosctl.distribution import bundled, dependencies
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
-from mesosctl.model import Cluster, Host, Role
+from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, python_of
 from tests.unit.imports import imports_of
@@ -167,6 +167,23 @@ def test_requirements_are_those_of_the_hosts_python_and_machine(
     fetched = {each.name: each.version for each in dependencies.fetch(OTHER, tmp_path / "packages")}
     indirect = {"needed_there": "2.1", "of_a_patch": "1.0", "of_more": "1.0", "of_the_machine": "1.0"}
     assert fetched == {**dict.fromkeys(dependencies.DIRECT, "1.0"), **indirect}
+
+
+def test_pip_falls_back_to_the_inventorys_proxy(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    proxies = []
+
+    def fail(wanted, folder, packages, environment):
+        proxies.append(environment["https_proxy"])
+        raise MesosctlError(f"cannot be fetched:\n{proxies[-1]} failed")
+
+    monkeypatch.setattr(dependencies, "_pip", fail)
+    monkeypatch.setenv("https_proxy", "http://own:1/")
+    proxy = Proxy(https=ProxyUrl("http", "declared", 2), username="anna", password=Secret("env:P", "open-sesame"))
+    cluster = Cluster(name="c", path=Path("inventory.yaml"), state_dir=tmp_path, hosts=(), proxy=proxy)
+    with pytest.raises(MesosctlError, match="through the inventory's proxy") as raised:
+        dependencies.fetch(OTHER, tmp_path, cluster)
+    assert proxies == ["http://own:1/", "http://anna:open-sesame@declared:2/"]
+    assert "open-sesame" not in str(raised.value)
 
 
 def test_a_build_for_another_python_does_not_fit(tmp_path: Path) -> None:

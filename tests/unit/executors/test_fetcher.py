@@ -360,3 +360,13 @@ def test_generated_archives_change_nothing_outside_the_sandbox(tmp_path: Path) -
         shutil.rmtree(sandbox)
         assert (snapshot(), os.listdir(world)) == (before, ["outside"])
     assert unpacked > 10
+
+
+@pytest.mark.parametrize(
+    ("no_proxy", "ending"), [("", r"\(through the proxy 127.0.0.1:1\)$"), ("127.0.0.1", "refused$")]
+)
+def test_a_failure_names_the_proxy(sandbox: Path, monkeypatch: pytest.MonkeyPatch, no_proxy: str, ending: str) -> None:
+    monkeypatch.setenv("http_proxy", "http://anna:secret@127.0.0.1:1/")
+    monkeypatch.setenv("no_proxy", no_proxy)
+    with pytest.raises(FetchError, match=ending):
+        run(sandbox, Item("http://127.0.0.1:2/file"))

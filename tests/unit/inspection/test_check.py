@@ -76,6 +76,7 @@ GOOD = replace(
 )
 
 OF_THE_CLUSTER = (
+    "proxy-notes",
     "authentication",
     "zookeeper-tls",
     "hardening-keys",
@@ -547,8 +548,8 @@ class TestProbes:
         functions = functions.replace("/etc/yum.repos.d", str(tmp_path)).replace("/usr/lib/apt", str(tmp_path))
         done = subprocess.run(["sh", "-c", f"{functions}\nsources"], capture_output=True, text=True, check=True)
         assert done.stdout.splitlines() == [
-            "https://one.example/|",
-            "https://cdn.example/|/etc/rhsm/ca/redhat-uep.pem",
+            "https://one.example/|base",
+            "https://cdn.example/|rhel",
         ]
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import proxy_trial
+from mesosctl.inspection import proxy_present, proxy_trial
 from mesosctl.operations import workflow
 from mesosctl.report import HostFailure
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
@@ -16,12 +16,14 @@ from tests.unit.fake_hosts import FakeHosts
 class FakeProxy:
     def __init__(self):
         self.answer = "503"
+        self.answer_of_previous = "503"
         self.asked_by = []
 
     def ask(self, run, stage, body, *, hosts):
         self.asked_by += [host.name for host in hosts]
         answer = PrintedValues("-")
-        answer.line(f"- trial 0 {self.answer}")
+        is_previous = any(" previous 3128 " in body(host) for host in hosts)
+        answer.line(f"- trial 0 {self.answer_of_previous if is_previous else self.answer}")
         return {host.name: answer for host in hosts}
 
 
@@ -54,6 +56,30 @@ def test_other_answers_are_warnings(cli, hosts, proxy, answer, warning):  # noqa
     assert set(proxy.asked_by) == set(hosts.written) == set(hosts)
 
 
+@pytest.fixture
+def previous(monkeypatch):
+    """The hosts have another proxy."""
+    monkeypatch.setattr(proxy_present, "is_written", lambda facts: True)
+    monkeypatch.setattr(proxy_present, "gather", lambda *_: proxy_present.read("http_proxy=http://previous:3128/"))
+
+
+@pytest.mark.usefixtures("previous")
+@pytest.mark.parametrize("command", ["proxy set", "bootstrap"])
+@pytest.mark.parametrize(("answer", "id"), [("error refused", "proxy-unreachable"), ("407 Basic", "proxy-login")])
+def test_a_working_proxy_is_kept_until_accepted(cli, hosts, proxy, command, answer, id):  # noqa: F811
+    proxy.answer = answer
+    assert f"--accept {id}" in cli(f"{command} -y", 4).err
+    assert hosts.written == []
+    cli(f"{command} -y --accept {id}")
+    assert set(hosts.written) == set(hosts)
+
+
+@pytest.mark.usefixtures("previous")
+def test_a_dead_proxy_may_replace_a_dead_one(cli, proxy):  # noqa: F811
+    proxy.answer = proxy.answer_of_previous = "error refused"
+    assert "cannot be reached" in cli("bootstrap -y").err
+
+
 def test_only_a_change_needs_confirmation(cli, hosts, proxy):  # noqa: F811
     cli("proxy set", 64)
     assert hosts.written == []
@@ -61,7 +87,10 @@ def test_only_a_change_needs_confirmation(cli, hosts, proxy):  # noqa: F811
     assert "nothing to change" in cli("proxy set").out
 
 
-@pytest.mark.parametrize(("answer", "result", "code"), [("503", "accepted", 0), ("401", "login-refused", 1)])
+@pytest.mark.parametrize(
+    ("answer", "result", "code"),
+    [("503", "accepted", 0), ("401", "login-refused", 1), ("error refused", "unreachable", 1)],
+)
 def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):  # noqa: F811
     proxy.answer = answer
     trials = json.loads(cli("proxy test -o json", code).out)["trials"]

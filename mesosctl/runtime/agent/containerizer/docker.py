@@ -17,6 +17,7 @@ from pathlib import Path
 
 import msgspec
 
+from mesosctl.runtime.agent.container_proxy import container_proxy
 from mesosctl.runtime.agent.containerizer.base import MB, Json, holding
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.containerizer.login import find_login, login_of_task
@@ -123,11 +124,18 @@ class DockerContainerizer:
             mem=held.scalar("mem"),
             enable_cfs=self._flags.cgroups_enable_cfs,
             binds=tuple(bind_volumes(self._flags.work_dir, self._flags.sandbox_directory, executor.resources())),
-            variables=self._variables,
+            variables=self._shared_variables(executor),
             secret_files=self._secrets.write(executor.container_id, executor.info.container, None, for_docker=True),
             resolver=container_resolver(),
             process_limit=self._flags.task_process_limit,
         )
+
+    def _shared_variables(self, executor: ExecutorRecord) -> dict[str, str]:
+        """Return the variables that a container has besides those of its command."""
+        commands = (executor.info.command, *(task.info.command for task in executor.tasks()))
+        environments = (command.environment for command in commands if command and command.environment)
+        own_names = (variable.name for environment in environments for variable in environment.variables)
+        return container_proxy([*own_names, *self._variables]) | self._variables
 
     async def _as_in_mesos(self, place: ContainerPlace, image: str, user: str | None) -> ContainerPlace:
         """A container of type MESOS runs as the task's user, and in the sandbox unless its image sets a directory."""

@@ -1,0 +1,30 @@
+"""The part of `doctor` about the proxy: whether it answers, and whether the running agents use it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from mesosctl.engine.run import Run
+from mesosctl.facts.proxy import TrialResult
+from mesosctl.inspection import proxy_processes
+from mesosctl.problems import Problem, merged
+
+
+def find(run: Run) -> list[Problem]:
+    """The causes on a run's hosts, whose facts must have the proxy's trials."""
+    return merged([*_unreachable(run), *_outdated(run)]) if run.cluster.proxy.configured else []
+
+
+def _unreachable(run: Run) -> Iterator[Problem]:
+    fix = "start the proxy, or check the firewalls in between; `mesosctl proxy set URL` changes to another"
+    for host in run.alive:
+        for trial in run.facts[host.name].proxy.trials:
+            if trial.result is TrialResult.UNREACHABLE:
+                yield Problem("proxy-unreachable", (host.name,), trial.message, fix, title="the proxy does not answer")
+
+
+def _outdated(run: Run) -> Iterator[Problem]:
+    fix = "`mesosctl bootstrap` gives the agents the inventory's settings; tasks keep running"
+    for name, running in proxy_processes.gather(run).items():
+        for deviation in proxy_processes.deviations(run.cluster, running):
+            yield Problem("proxy-outdated", (name,), deviation, fix, title="agents have outdated proxy settings")

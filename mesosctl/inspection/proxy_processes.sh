@@ -1,0 +1,34 @@
+# shellcheck shell=sh disable=SC2154
+# Tells the proxy of the running agent and of Marathon's tasks. It follows tasks/proxy/agent.sh. The head sets containers
+# (the file for Docker tasks), release and module (which a release has if it reads that file), and with_tasks.
+
+# tasks KIND: turns lines `PROCESS:NAME=VALUE` into one line for each task and distinct set of proxy variables.
+tasks() {
+	awk -v head="$n task $1" -v kind="$1" '
+		{ at = index($0, ":"); process = substr($0, 1, at); variable = substr($0, at + 1); gsub(/[ \t]/, "", variable) }
+		variable ~ /^MARATHON_APP_ID=./ { app[process] = substr(variable, 17) }
+		variable ~ /^MESOS_TASK_ID=./ { task[process] = substr(variable, 15) }
+		variable ~ /^MESOS_CONTAINER_NAME=/ && kind == "command" { in_docker[process] = 1 }
+		variable ~ /^(https?|ftp|no)_proxy=./ { proxy[process] = proxy[process] " " variable }
+		END {
+			for (process in app) {
+				line = head " " app[process] " " task[process] proxy[process]
+				if (task[process] != "" && !in_docker[process] && !seen[line]++) print line
+			}
+		}'
+}
+
+if find_agent; then
+	tell running yes
+	agent_proxy | sed "s/^/$n agent /"
+	if [ -f "$containers" ] && ls "$release"/lib/mesosctl/lib/python*/site-packages/mesosctl/"$module" >/dev/null 2>&1; then
+		sed -n "s/^ *\"\([a-z]*_proxy\)\": \"\(.*\)\",\{0,1\}\$/$n containers \1=\2/p" "$containers"
+	fi
+fi
+if [ -n "$with_tasks" ]; then
+	grep -zsaHE '^(MARATHON_APP_ID|MESOS_TASK_ID|MESOS_CONTAINER_NAME|[a-z]*_proxy)=' /proc/[0-9]*/environ | tr '\n\0' ' \n' | tasks command
+	# The engine is asked, because servers such as nginx overwrite the environment that /proc shows.
+	# shellcheck disable=SC2016 # a template of Docker
+	timeout 10 docker ps --quiet --filter name=mesos- 2>/dev/null |
+		xargs -r timeout 20 docker inspect --format '{{range .Config.Env}}{{$.Id}}:{{println .}}{{end}}' 2>/dev/null | tasks container
+fi

@@ -1,0 +1,53 @@
+"""The proxy of tasks.
+
+The fetcher and command tasks inherit it from the agent, whose launcher reads the file of login shells. So the agent
+restarts for that file, in every distribution. Docker tasks get it from a file that the bundled agent reads at each
+launch.
+"""
+
+from __future__ import annotations
+
+import functools
+import importlib.resources
+import json
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.resources.program import without_comments
+from mesosctl.resources.types import Command, File, FileReverted, Resource
+from mesosctl.tasks import proxy_url, runtime_programs
+
+SERVICE = runtime_programs.AGENT.service
+PROFILE = "/etc/profile.d/proxy.sh"
+CONTAINERS = "/etc/mesos-container-proxy.json"
+CONTAINERS_MODULE = "runtime/agent/container_proxy.py"
+"""The releases that read `CONTAINERS` have this module."""
+_RUNNING = "proxy of the running agent"
+RESOURCE_IDS = (f"file {PROFILE}", f"file {CONTAINERS}", _RUNNING)
+"""The resources whose change gives new tasks other settings."""
+
+
+def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    desired: list[Resource] = []
+    if host.has(Role.AGENT) and cluster.proxy.configured and cluster.proxy.tools.containers:
+        desired.append(File(path=CONTAINERS, content=_for_containers(cluster), mode="0600", reread_by=(SERVICE,)))
+    elif CONTAINERS in facts.ownership.paths:
+        desired.append(FileReverted(path=CONTAINERS))
+    if host.has(Role.AGENT) and SERVICE in facts.enabled:
+        # Releases up to 0.4 changed the file without a restart. Notifying the service is all that there is to do.
+        check = f'{functions()}[ -e "$S/dirty/{SERVICE}" ] || ! agent_is_outdated'
+        desired.append(Command(name=_RUNNING, check=check, apply=":", notify=(SERVICE,)))
+    return desired
+
+
+@functools.cache
+def functions() -> str:
+    """The text of agent.sh."""
+    script = importlib.resources.files(__package__).joinpath("agent.sh").read_text()
+    return f"profile={PROFILE}\n{without_comments(script)}"
+
+
+@once_per_cluster
+def _for_containers(cluster: Cluster) -> str:
+    return json.dumps(dict(proxy_url.variables(cluster)), indent=2) + "\n"
