@@ -25,9 +25,8 @@ from mesosctl.operations.context import Context, expect
 from mesosctl.operations.drain import TIMEOUT, draining, move_tasks
 from mesosctl.operations.keys import locked_out
 from mesosctl.operations.preconditions import quorum_without
-from mesosctl.operations.upgrade import canary, implicit
+from mesosctl.operations.upgrade import implicit
 from mesosctl.operations.upgrade.implicit import ImplicitUpgrade
-from mesosctl.operations.upgrade.steps import keep_step, mark_complete
 from mesosctl.operations.volume_data import Meter, unmetered
 from mesosctl.operations.workloads_at_risk import at_stake
 from mesosctl.private_files import state_folder
@@ -126,7 +125,7 @@ class FinishDeparture(Operation[Update, Outcome]):
         return replace(plan, upgrade=upgrade_of(context, plan.report))
 
     def apply(self, plan: Update, context: Context) -> Outcome:
-        update_other_hosts(context, self.name, plan.upgrade)
+        update_other_hosts(context, self.name)
         return Outcome()
 
 
@@ -173,7 +172,10 @@ def departure(
 
 
 def upgrade_of(context: Context, dry_run: Report | None = None) -> ImplicitUpgrade | None:
-    """The change of version that applying the inventory brings along. It has no canary, because hosts change too."""
+    """The change of version that applying the inventory brings along.
+
+    It is announced and not refused, because `upgrade` may itself be refused until a lost server has been replaced.
+    """
     if not implicit.is_possible(context):
         return None
     dry_run = dry_run or context.execute(workflow.steps_for(context.limit), PLAN)
@@ -209,7 +211,7 @@ def depart(context: Context, plan: Departure, timeout: float, meter: Meter) -> N
         _empty_agent(context, plan, timeout, meter)
     _leave_ensemble(context, host)
     _undo(context.on(host), host)
-    update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name, plan.upgrade)
+    update_other_hosts(write_inventory(context, host.name, plan.inventory), host.name)
 
 
 def abandon(context: Context, plan: Departure) -> None:
@@ -223,7 +225,7 @@ def abandon(context: Context, plan: Departure) -> None:
         has_given_up = False
     mark_gone(context, host)
     after = write_inventory(context, host.name, plan.inventory)
-    update_other_hosts(after, host.name, plan.upgrade)
+    update_other_hosts(after, host.name)
     if not has_given_up:
         give_up_or_warn(after, host, names)
 
@@ -276,22 +278,9 @@ def _undo(context: Context, host: Host) -> None:
         context.events.say(f"{host.name}: {reset.KEY_KEPT}")
 
 
-def apply_inventory(context: Context, upgrade: ImplicitUpgrade | None, *, final: bool = False) -> None:
-    """Take all hosts through all stages. If that upgrades them, they keep the previous version for `rollback`."""
-    steps = workflow.steps_for(context.limit)
-    if upgrade is None:
-        expect(context.execute(steps, APPLY, final=final), AGAIN)
-        return
-    if upgrade.finalizes_earlier:
-        canary.finalize_earlier(context)
-    expect(context.execute([keep_step({}), *steps], APPLY), AGAIN)
-    with context.run(writes=True, final=final) as run:
-        mark_complete(run, implicit=True)
-
-
-def update_other_hosts(context: Context, name: str, upgrade: ImplicitUpgrade | None) -> None:
+def update_other_hosts(context: Context, name: str) -> None:
     """Apply an inventory that no longer has this host."""
-    apply_inventory(context, upgrade, final=True)
+    expect(context.execute(workflow.steps_for(context.limit), APPLY, final=True), AGAIN)
     departure_marker(context.cluster, name).unlink(missing_ok=True)
 
 

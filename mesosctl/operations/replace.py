@@ -13,8 +13,9 @@ from mesosctl.model import Cluster, Host, Role, learned
 from mesosctl.model.known_hosts import known_name
 from mesosctl.operations import remove, volume_moves, workflow
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
-from mesosctl.operations.context import Context
+from mesosctl.operations.context import Context, expect
 from mesosctl.operations.preconditions import quorum_without
+from mesosctl.resources.program import APPLY
 from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
 
 
@@ -87,7 +88,7 @@ class Replace(Operation[Succession, Outcome]):
             remove.abandon(context, plan.departure)
             return Outcome()
         joined = remove.write_inventory(context, old.name, plan.inventory)
-        remove.apply_inventory(joined, plan.departure.upgrade)
+        expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
         departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
         if departure.moves and plan.departure.moves:
             departure.moves.check_against(plan.departure.moves, old.name, fix)

@@ -128,8 +128,6 @@ def _show_upgrade(plan: Update, session: Session) -> None:
     say("\nThis also changes the version of the cluster, without a canary and without a rollback.")
     for line in versions.forward(session.cluster, upgrade.dry_run, upgrade.before, {}):
         say(line)
-    if upgrade.finalizes_earlier:
-        say(versions.FINALIZES_EARLIER)
     say("Services will restart one at a time. To have both, first run: mesosctl upgrade")
 
 
