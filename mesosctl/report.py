@@ -34,6 +34,35 @@ class Action(StrEnum):
     REMOVE = "remove"
 
 
+class Verb(StrEnum):
+    ADD = "add"
+    CHANGE = "change"
+    CREATE = "create"
+    DISABLE = "disable"
+    ENABLE = "enable"
+    INSTALL = "install"
+    LINK = "link"
+    REMOVE = "remove"
+    RESTART = "restart"
+    RESTORE = "restore"
+    REVERT = "revert"
+    START = "start"
+    STOP = "stop"
+    UNMASK = "unmask"
+    UNPACK = "unpack"
+
+
+@frozen()
+class HostEffect:
+    """One part of a change, from which plans and logs are worded."""
+
+    verb: Verb
+    target: str = ""
+    """Empty if it is that of the next effect, as in `start and enable zookeeper`."""
+    adds: str = ""
+    """`file`, `folder`, `user`, `block` or `package`, if the host gains one and nothing is replaced."""
+
+
 @frozen(kw_only=True)
 class Result:
     """The result of a resource on a host."""
@@ -49,6 +78,8 @@ class Result:
     actions: frozenset[Action] = frozenset()
     subject: str = ""
     """The name of a service, or the target of a link."""
+    effects: tuple[HostEffect, ...] = ()
+    """Empty for a command, whose effects only its name describes."""
 
 
 @frozen(kw_only=True)

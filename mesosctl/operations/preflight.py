@@ -65,7 +65,8 @@ def new_hosts_are_fit(context: Context) -> None:
         if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
             advice = f"\n  → {warning.fix}" if warning.fix else ""
             context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
-    errors = [replace(result, may_be_accepted=True) for result in results if result.severity is Severity.ERROR]
+    can_continue = bool(context.facts)  # --accept cannot supply a login
+    errors = [replace(result, may_be_accepted=can_continue) for result in results if result.severity is Severity.ERROR]
     refuse(errors, context.accepted)
     verdict = "failed, and were accepted" if errors else "passed"
     context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 
 from mesosctl.mask import hide_keys
 from mesosctl.report import Action, Result, Status
+from mesosctl.resources.effects import effects
 from mesosctl.resources.program import block_text
 from mesosctl.resources.types import Block, File, Link, Resource, Service
 
@@ -126,6 +127,7 @@ class ResultReader:
             cause=cause,
             actions=actions,
             subject=_subject(resource),
+            effects=effects(resource, self._mask(message)) if changing else (),
         )
         self.results[index] = result
         if status is Status.FAILED:

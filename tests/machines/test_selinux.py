@@ -76,7 +76,9 @@ def test_enforcing_now_and_after_a_boot(site: Site) -> None:
     assert broken(site) == set()
     declare(site, "enforcing")
     assert broken(site) == {NOW, LATER}
-    assert set_mode(site).count("changed") >= 2
+    screen = set_mode(site)
+    assert "changed setting SELINUX in " in screen
+    assert "applied: SELinux enforcing now" in screen
     assert modes(site) == shown(site) == ("enforcing", "enforcing")
     assert broken(site) == set()
     site.lab.host("h1").reboot()

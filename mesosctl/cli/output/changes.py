@@ -9,7 +9,7 @@ from dataclasses import dataclass, field, replace
 import click
 
 from mesosctl.cli.layout import fitted, wrapped
-from mesosctl.cli.output.phrases import added_kind, added_packages, on_hosts, phrase
+from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
 from mesosctl.report import Report, Result, Status
 from mesosctl.text import plural
 
@@ -74,23 +74,22 @@ def _in_order(by_stage: Mapping[str, list[ChangeOnHosts]], titles: Mapping[str, 
 
 def _rows(changes: Sequence[ChangeOnHosts], total: int) -> Iterator[str]:
     """A stage in brief: its additions, its new packages, each other change, and the steps without a verb."""
-    if additions := [change for change in changes if added_kind(change.result)]:
+    if additions := [change for change in changes if added_kind(change.result) not in ("", "package")]:
         counts = Counter(added_kind(change.result) for change in additions)
         hosts = list(dict.fromkeys(host for change in additions for host in change.hosts))
         yield f"add {', '.join(_counted(kind, count) for kind, count in counts.items())} {_place(hosts, total)}"
-    if packages := dict.fromkeys(name for change in changes for name in added_packages(change.result)):
+    installs = [change.result.effects[0] for change in changes if added_kind(change.result) == "package"]
+    if packages := dict.fromkeys(name for effect in installs for name in effect.target.split()):
         yield f"install {', '.join(packages)}"
     for change in changes:
-        if change.result.message and not (added_kind(change.result) or added_packages(change.result)):
+        if change.result.message and not added_kind(change.result):
             yield _headline(phrase(change.result), change.hosts, total)
     if steps := [change.result.resource for change in changes if not change.result.message]:
         yield f"apply: {'; '.join(steps)}"
 
 
 def _counted(kind: str, count: int) -> str:
-    if kind == "block":
-        return f"{plural(count, 'block')} of lines"
-    return plural(count, "folder" if kind == "directory" else kind)
+    return f"{plural(count, kind)} of lines" if kind == "block" else plural(count, kind)
 
 
 def grouped(report: Report, *, diffs: bool) -> dict[str, list[ChangeOnHosts]]:

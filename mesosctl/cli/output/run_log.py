@@ -101,8 +101,8 @@ def _folded(changes: Mapping[Result, set[str]], place_of: Callable[[set[str]], s
     groups: dict[tuple[str | Result, frozenset[str]], list[Result]] = {}
     for result, hosts in changes.items():
         is_new_file = added_kind(result) == "file" and result.status is Status.CHANGED
-        directory = posixpath.dirname(result.resource.partition(" ")[2])
-        groups.setdefault((directory if is_new_file else result, frozenset(hosts)), []).append(result)
+        directory = posixpath.dirname(result.effects[0].target) if is_new_file else ""
+        groups.setdefault((directory or result, frozenset(hosts)), []).append(result)
     for (shared, _), results in groups.items():
         place = place_of(changes[results[0]])
         if len(results) >= COUNTED_FROM:

@@ -20,6 +20,8 @@ from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.session import exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
+from mesosctl.resources.effects import effects
+from mesosctl.resources.types import File, Packages, Resource, Service
 from mesosctl.tasks import STAGES
 from mesosctl.text import host_list
 
@@ -38,6 +40,10 @@ def host(
     results = [Result(resource=f"file /etc/{n}", status=status, diff=diff) for n, status in enumerate(statuses)]
     stages = [StageResult(stage="prepare", results=results)]
     return HostReport(host=name, stages=stages, failure=failure, notes=list(notes))
+
+
+def changed(resource: Resource, words: str) -> Result:
+    return Result(resource=resource.id, status=Status.CHANGED, message=words, effects=effects(resource, words))
 
 
 def text(of: Report, width: int = 100, height: int = 30) -> list[str]:
@@ -157,7 +163,7 @@ class TestLines:
         lines.host_started("h1", "prepare")
         lines.result("h1", "prepare", Result(resource="file /a", status=Status.OK))
         lines.resource_started("h1", "prepare", "file /b")
-        lines.result("h1", "prepare", Result(resource="file /b", status=Status.CHANGED, message="create"))
+        lines.result("h1", "prepare", changed(File(path="/b", content=""), "create"))
         lines.host_finished("h1", "prepare", None)
         lines.host_started("h2", "prepare")
         lines.host_finished("h2", "prepare", FULL)
@@ -251,14 +257,18 @@ class TestLive:
 @pytest.mark.parametrize(
     ("resource", "message", "done"),
     [
-        ("service zookeeper", "start and enable", "started and enabled zookeeper"),
-        ("packages a start", "install a start and remove b", "installed a start and removed b"),
-        ("file /a", "put the original back", "restored the original /a"),
-        ("block proxy in /a", "mode 644", "changed block proxy in /a: mode 644"),
+        (Service(name="zookeeper"), "start and enable", "started and enabled zookeeper"),
+        (
+            Packages(names=("a", "start"), manager="apt"),
+            "install a start and remove b",
+            "installed a start and removed b",
+        ),
+        (File(path="/a", content=""), "put the original back", "restored the original /a"),
+        (File(path="/a", content=""), "mode and owner differ", "changed file /a: mode and owner differ"),
     ],
 )
-def test_changes_have_plain_verbs(resource: str, message: str, done: str) -> None:
-    assert phrase(Result(resource=resource, status=Status.CHANGED, message=message)) == done
+def test_changes_have_plain_verbs(resource: Resource, message: str, done: str) -> None:
+    assert phrase(changed(resource, message)) == done
 
 
 class TestChanges:

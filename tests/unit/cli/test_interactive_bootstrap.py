@@ -113,3 +113,12 @@ def test_masters_outside_the_limit_get_no_logins_from_a_run_that_is_refused(meso
     Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
     assert "[danger]" in mesosctl("bootstrap --yes --limit a1", 4).err
     assert hosts.written == []
+
+
+def test_accepting_is_not_offered_if_no_host_lets_us_in(mesosctl, hosts, questions):
+    for name in (*SERVERS, "a1"):
+        hosts[name].is_up = False
+    hosts.check_results = [result("ssh", "m1")]
+    said = mesosctl("bootstrap", 4).err
+    assert "[ssh]" in said
+    assert "--accept" not in said
