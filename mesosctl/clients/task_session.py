@@ -44,6 +44,10 @@ class SessionError(MesosctlError):
     exit_code = ExitCode.NOT_EXECUTED
 
 
+class ContainerGoneError(SessionError):
+    """The agent does not know the container, because its task has ended."""
+
+
 class CannotRunError(MesosctlError):
     """The task has no such program, or it is not executable."""
 
@@ -120,7 +124,9 @@ class TaskAgent:
         said = body[:500].decode(errors="replace").strip().removeprefix("403 Forbidden.").strip()
         if status == 401:
             return SessionError("its agent does not accept this login", where=self.host, fix="use --agent-user NAME")
-        if status in (404, 502) and not said.endswith("cannot be found"):  # from the master, about the agent
+        if said.endswith("cannot be found"):  # Mesos' API has nothing but this text to tell it by
+            return ContainerGoneError(said, where=self.host)
+        if status in (404, 502):  # from the master, about the agent
             return SessionError(said, fix=_AGENT_STATE)
         fix = "an admin may enter any task; a deploy login those of its groups" if status == 403 else None
         return SessionError(said or f"its agent answered with status {status}", where=self.host, fix=fix)
@@ -144,10 +150,11 @@ class TaskSession:
         headers = {"Content-Type": _JSON, "Accept": _RECORDS, "Message-Accept": _JSON}
         self._output = self._server.open("POST", "/api/v1", json.dumps(call).encode(), headers, SILENCE_SECONDS)
         if self._output.status != 200:
-            refusal = self._agent.refusal(self._output.status, self._output.read())
-            reasons = (known for known in _CANNOT_RUN if refusal.what.endswith(f"{known}: {command[0]!r}"))
-            reason = next(reasons, None)
-            raise CannotRunError(command[0], reason) if reason else refusal
+            body = self._output.read()
+            for reason in _CANNOT_RUN:  # the agent passes on the system's error, for which the API has no field
+                if body.decode(errors="replace").rstrip().endswith(f"{reason}: {command[0]!r}"):
+                    raise CannotRunError(command[0], reason)
+            raise self._agent.refusal(self._output.status, body)
 
     def output(self) -> Iterator[tuple[bool, bytes]]:
         """Yields data until the command has ended, each with whether it is standard error. Raises SessionError."""
@@ -185,9 +192,7 @@ class TaskSession:
         """The command's, or 128 plus the signal that ended it. Raises MesosctlError."""
         try:
             status = self._agent.call("WAIT_NESTED_CONTAINER", container_id=self._id).get("exit_status")
-        except SessionError as error:
-            if not error.what.endswith("cannot be found"):
-                raise
+        except ContainerGoneError:
             raise SessionError("the task ended while the command was running", where=self._agent.host) from None
         with suppress(MesosctlError):  # otherwise the agent forgets it with its task
             self._agent.call("REMOVE_NESTED_CONTAINER", container_id=self._id)
