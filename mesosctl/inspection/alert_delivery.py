@@ -97,7 +97,7 @@ def _error(integration: str, delivered: bool | None, log: list[str]) -> str:
     if reason := alertmanager.reason(integration, log):
         return reason
     if delivered is None:
-        return f"not sent within {PATIENCE} s; is it silenced, or does mesosctl plan show changes?"
+        return f"not sent within {PATIENCE} s; is it silenced, or does `mesosctl plan` show changes?"
     return "no answer"
 
 

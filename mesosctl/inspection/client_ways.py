@@ -23,7 +23,7 @@ _EXEMPT = (
     "`mesosctl proxy set` exempts them; if you set the agents' proxy yourself, add .mesos and "
     ".l4lb.thisdcos.directory to their no_proxy"
 )
-_RESTART = "mesosctl logs {0} --limit {1} may show why; mesosctl restart {0} --limit {1} restarts it"
+_RESTART = "`mesosctl logs {0} --limit {1}` may show why; `mesosctl restart {0} --limit {1}` restarts it"
 
 
 @dataclass(frozen=True, slots=True)

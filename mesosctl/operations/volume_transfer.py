@@ -165,7 +165,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         pauses = Pauses(context)
         with pauses.stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
-        pauses.await_return(done="The data are imported; mesosctl volume restore brings the previous ones back")
+        pauses.await_return(done="The data are imported; `mesosctl volume restore` brings the previous ones back")
         return transferred
 
     def _check_app_without_volumes(self, app: str, users: VolumeUsers, context: Context) -> None:

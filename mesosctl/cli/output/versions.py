@@ -52,7 +52,7 @@ def unfinalized(hosts: Sequence[HostStatus]) -> Iterator[str]:
         former = {host.host: host.former_version for host in upgraded if host.version}
         changed = any(host.version not in ("", host.former_version) for host in upgraded)
         since = f" from {versions_text(former)}" if changed else ""
-        yield f"Upgrade{since}: mesosctl upgrade --finalize keeps it, mesosctl rollback undoes it"
+        yield f"Upgrade{since}: `mesosctl upgrade --finalize` keeps it, `mesosctl rollback` undoes it"
 
 
 def forward(cluster: Cluster, plan: Report, statuses: Mapping[str, HostStatus], packages: Versions) -> Iterator[str]:

@@ -75,7 +75,7 @@ def _os(view: HostView) -> Problem:
 
 def _tools(view: HostView) -> Problem:
     if missing := tools.missing_packages(view.cluster, view.facts):
-        fix = "bootstrap or mesosctl check --fix will install what is missing"
+        fix = "bootstrap or `mesosctl check --fix` will install what is missing"
         return view.warning("tools", f"not installed yet: {', '.join(missing)}", fix)
     return view.ok("tools", "installed")
 
@@ -103,7 +103,7 @@ def _python(view: HostView) -> Problem:
         return view.error("python", failure.text, failure.fix)
     present = dict(view.facts.pythons).get(wanted.path)
     if not present:
-        fix = "bootstrap or mesosctl check --fix will install it"
+        fix = "bootstrap or `mesosctl check --fix` will install it"
         return view.warning("python", f"{wanted.path.rpartition('/')[2]} is not installed yet", fix)
     if poor := advice(view.facts):
         return view.warning("python", *poor)
@@ -226,4 +226,4 @@ def _selinux(view: HostView) -> Problem:
         return view.ok("selinux", now)
     if "disabled" in (now, wanted):
         return view.warning("selinux", f"{now}; {wanted} needs a reboot", "reboot after mesosctl selinux set")
-    return view.warning("selinux", f"{now}, not {wanted}", "bootstrap or mesosctl check --fix will set it")
+    return view.warning("selinux", f"{now}, not {wanted}", "bootstrap or `mesosctl check --fix` will set it")

@@ -74,7 +74,7 @@ def _wrong_names(view: HostView) -> Iterator[Problem]:
     fix = "remove the earlier line in /etc/hosts, or correct the DNS entry"
     has_right_lines = all(host.address in resolved[host.name] for host in wrong)
     if view.cluster.hosts_file and not has_right_lines:
-        fix = f"mesosctl check --fix adds the cluster's names to /etc/hosts; {fix}"
+        fix = f"`mesosctl check --fix` adds the cluster's names to /etc/hosts; {fix}"
     yield view.warning("names", _several(told), fix)
 
 
@@ -85,7 +85,7 @@ def _unknown_names(view: HostView) -> Iterator[Problem]:
     if unknown and not view.cluster.hosts_file:
         yield view.error("names", f"{_several(unknown)} cannot be resolved", "set hosts_file: true, or add them to DNS")
     elif lost := [name for name in unknown if _is_installed(view, name)]:
-        fix = "mesosctl check --fix writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
+        fix = "`mesosctl check --fix` writes them into /etc/hosts again" + (f"; {CLOUD_INIT}" if is_rewritten else "")
         verb = "resolves" if len(lost) == 1 else "resolve"
         yield view.error("names", f"{_several(lost)} no longer {verb}", fix)
     elif is_rewritten:

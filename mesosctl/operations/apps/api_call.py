@@ -82,6 +82,6 @@ def server_for(connection: ClusterConnection, call: ApiCall, to: str | None) -> 
     if call.reaches_agent and connection.master_forwards_password():
         raise RefusedError(
             "this master has no --logins, so it would pass your password on to the agent",
-            fix="mesosctl bootstrap gives the masters of a secured cluster their logins",
+            fix="`mesosctl bootstrap` gives the masters of a secured cluster their logins",
         )
     return connection.mesos.leader()

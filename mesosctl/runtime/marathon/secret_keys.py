@@ -7,7 +7,7 @@ from pathlib import Path
 from mesosctl.runtime.marathon.core.secrets import UnavailableSecretError
 
 _SHORTEST_KEY = 32
-_FIX = "mesosctl bootstrap writes it again"
+_FIX = "`mesosctl bootstrap` writes it again"
 
 
 def read_keys(path: str) -> list[bytes]:

@@ -118,8 +118,8 @@ def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
             (),
             f"{some(gone, 'masters')} had a master and is no longer in the inventory: nothing would stop it, and too "
             "many masters for the quorum can corrupt the replicated log",
-            "put the host back into the inventory without the role master, bootstrap, which stops its master, then "
-            "remove it; or, if it is permanently switched off, accept this",
+            "put the host back into the inventory without the role master, run `mesosctl bootstrap`, which stops its "
+            "master, then remove it; or, if it is permanently switched off, accept this",
             may_be_accepted=True,
         )
 
@@ -183,8 +183,8 @@ def _from_one(cluster: Cluster, before: list[str], count: int) -> Problem:
         f"one master would become {count}: Apache Mesos cannot migrate the replicated log of a single master, and no "
         "master would lead",
         f"start with an empty registry: `mesosctl stop-cluster --limit {before[0]}`, `mesosctl exec --limit "
-        f"{before[0]} -- mv {log} {log}.old`, bootstrap, start-cluster. This forgets {LOST}: note them first, and set "
-        "them again afterwards. Tasks and apps keep running",
+        f"{before[0]} -- mv {log} {log}.old`, `mesosctl bootstrap`, `mesosctl start-cluster`. This forgets {LOST}: "
+        "note them first, and set them again afterwards. Tasks and apps keep running",
         may_be_accepted=True,
     )
 

@@ -210,7 +210,7 @@ def _ports(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
                 (),
                 f"the ports between the servers would change from {peer_port} and {election_port} to {new[0]} "
                 f"and {new[1]}: restarted one at a time, the servers would not find each other",
-                "run `mesosctl stop-cluster`, bootstrap, then `mesosctl start-cluster`; or keep zookeeper.peer_port "
-                "and zookeeper.election_port",
+                "run `mesosctl stop-cluster`, `mesosctl bootstrap`, then `mesosctl start-cluster`; or keep "
+                "zookeeper.peer_port and zookeeper.election_port",
             )
             return

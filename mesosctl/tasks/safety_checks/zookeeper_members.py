@@ -171,7 +171,7 @@ def _standalone(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
                 "zookeeper-standalone",
                 (host.name,),
                 f"its ZooKeeper runs standalone, and {len(members) - 1} empty servers could outvote its data",
-                f"keep {host.name} and add one other host only, bootstrap, then add the next",
+                f"keep {host.name} and add one other host only, run `mesosctl bootstrap`, then add the next",
             )
 
 

@@ -172,8 +172,8 @@ class SecretStore:
         key = next((key for key in self._present_keys() if _fingerprint(key) == sealed.key), None)
         if key is None:
             raise UnavailableSecretError(
-                f"the secret {name} was encrypted with a key that this Marathon lacks ({sealed.key}); run mesosctl "
-                "bootstrap on a control machine that has it"
+                f"the secret {name} was encrypted with a key that this Marathon lacks ({sealed.key}); run "
+                "`mesosctl bootstrap` on a control machine that has it"
             )
         try:
             nonce, encrypted = sealed.data[:_NONCE_BYTES], sealed.data[_NONCE_BYTES:]
