@@ -5,7 +5,7 @@ Every error says what happened, where, and what to do about it. Only `mesosctl.c
 
 from __future__ import annotations
 
-from enum import IntEnum
+from enum import IntEnum, StrEnum
 
 
 class ExitCode(IntEnum):
@@ -27,6 +27,17 @@ class ExitCode(IntEnum):
     """`app exec` could not run its command, or lost the connection. Docker and env(1) use the same code."""
     INTERRUPTED = 130
     """Stopped by Ctrl-C (128 + SIGINT)."""
+
+
+class Severity(StrEnum):
+    """How grave a problem is, in a cluster or in its inventory."""
+
+    OK = "ok"
+    """Only in the results of `check`, which also says what it found in order."""
+    WARNING = "warning"
+    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
+    ERROR = "error"
+    """The cluster does not work, or would lose something."""
 
 
 class MesosctlError(Exception):

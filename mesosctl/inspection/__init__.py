@@ -1,1 +1,4 @@
-"""Looks at a cluster and changes nothing: `check`, `status`, `doctor`, `logs` and the proxy tests."""
+"""Examines a cluster: `check`, `status`, `doctor`, `logs` and the proxy tests.
+
+It changes no setting, but its probes launch tasks and send test alerts.
+"""

@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
@@ -15,7 +15,6 @@ from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home
-from mesosctl.problems import Severity
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
 from mesosctl.tasks.sections.ingress import Ingress

@@ -10,11 +10,11 @@ import ipaddress
 from collections import Counter
 from contextlib import suppress
 
+from mesosctl.errors import Severity
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Clusterd
-from mesosctl.problems import Severity
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader

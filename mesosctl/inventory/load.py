@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import field
 from pathlib import Path
 
+from mesosctl.errors import Severity
 from mesosctl.frozen import frozen
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
@@ -14,7 +15,6 @@ from mesosctl.inventory.spec import INVENTORY, elsewhere
 from mesosctl.inventory.spec_lists import with_canonical_keys
 from mesosctl.model import NOTHING, Cluster, learned
 from mesosctl.model.state import ClusterState
-from mesosctl.problems import Severity
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem

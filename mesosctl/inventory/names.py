@@ -5,8 +5,8 @@ from __future__ import annotations
 from contextlib import suppress
 from ipaddress import IPv4Network, ip_address
 
+from mesosctl.errors import Severity
 from mesosctl.model import Cluster, Role
-from mesosctl.problems import Severity
 from mesosctl.settings.reader import SettingsReader
 
 

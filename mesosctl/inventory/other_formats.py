@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 
+from mesosctl.errors import Severity
 from mesosctl.inventory.spec_lists import LISTS, entry_of_variables
 from mesosctl.inventory.yaml_text import flow
-from mesosctl.problems import Severity
 from mesosctl.settings.host_range import NUMBERS
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.reader import UnplacedProblem

@@ -6,8 +6,8 @@ import re
 from collections.abc import Iterator
 from dataclasses import replace
 
+from mesosctl.errors import Severity
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.problems import Severity
 from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.tasks.ports import ZOOKEEPER_SETTINGS, Port, is_port, listening
 

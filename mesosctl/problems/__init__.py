@@ -4,19 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import KW_ONLY, replace
-from enum import StrEnum
 
+from mesosctl.errors import Severity
 from mesosctl.frozen import frozen
 from mesosctl.text import SHOWN, host_list
 
-
-class Severity(StrEnum):
-    OK = "ok"
-    """Only in the results of `check`, which also says what it found in order."""
-    WARNING = "warning"
-    """The cluster will work, or `bootstrap` will fix it, but the operator should know."""
-    ERROR = "error"
-    """The cluster does not work, or would lose something."""
+__all__ = ["Problem", "Severity", "merged"]
 
 
 @frozen()

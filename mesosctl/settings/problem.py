@@ -6,9 +6,8 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 
-from mesosctl.errors import InventoryError
+from mesosctl.errors import InventoryError, Severity
 from mesosctl.frozen import frozen
-from mesosctl.problems import Severity
 from mesosctl.text import printable_line
 
 WIDTH = 160

@@ -11,8 +11,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Final
 
+from mesosctl.errors import Severity
 from mesosctl.frozen import frozen
-from mesosctl.problems import Severity
 from mesosctl.settings.nodes import Mark, Scalar
 
 KeyPath = tuple[str, ...]
