@@ -59,7 +59,6 @@ def test_untyped_json_leaves_the_clients_only_as_a_definition_or_a_document():
 
 
 def test_nothing_matches_on_a_message():
-    """The agent's operator API is Mesos', and has only text for its errors. So `task_session` has to read that."""
     sentence = re.compile(r"\.(what|fix|message|progress|reason)$")
     searches = {"startswith", "endswith", "partition", "rpartition", "removeprefix", "removesuffix", "split", "find"}
     commands = [*HOME.glob("cli/app/*.py"), *HOME.glob("cli/job/*.py"), *HOME.glob("cli/output/*.py")]
@@ -71,4 +70,4 @@ def test_nothing_matches_on_a_message():
                 searched += node.comparators
         if any(sentence.search(ast.unparse(text)) for text in searched):
             matching.add(module_of(path))
-    assert matching == {"mesosctl.clients.task_session"}
+    assert matching == set()
