@@ -146,12 +146,8 @@ class StepsOperation(Operation[Plan, Outcome]):
     steps: Sequence[Step]
     question: str = ""
     revert: bool = False
-    requires: Sequence[Precondition] = ()
     known_impact: Impact | None = None
     """For steps that do not apply the inventory, although they have the names of its stages."""
-
-    def preconditions(self) -> Sequence[Precondition]:
-        return self.requires
 
     def plan(self, context: Context) -> Plan:
         return planned(context, self.steps, self.question, revert=self.revert)

@@ -10,10 +10,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from mesosctl import tasks
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations.services import start_steps, stop_step
+from mesosctl.operations import services
 from mesosctl.report import HostFailure, Result, Status
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Command, Resource
@@ -68,10 +69,9 @@ def change(run: Run, cluster: Cluster) -> None:
             if host.has(Role.MARATHON):
                 run.fail(host, STAGE, _held_back(missing))
         return
-    start = {step.stage.name: step.resources for step in start_steps()}
 
     def started(stage: str, host: Host) -> list[Resource]:
-        return list(start[stage](cluster, host, run.facts[host.name]))
+        return list(services.started(tasks.stage(stage)).resources(cluster, host, run.facts[host.name]))
 
     _take(run, {host.name: [*_stopped(run, cluster, host), *_away(run, cluster, host)] for host in run.alive})
     masters = [host for host in run.alive if host.has(Role.MASTER)]
@@ -104,7 +104,7 @@ def _take(run: Run, resources: Mapping[str, Sequence[Resource]]) -> None:
 
 
 def _stopped(run: Run, cluster: Cluster, host: Host) -> Sequence[Resource]:
-    return stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
+    return services.stop_step(MARATHON).resources(cluster, host, run.facts[host.name])
 
 
 def _away(run: Run, cluster: Cluster, host: Host) -> list[Resource]:
@@ -114,7 +114,7 @@ def _away(run: Run, cluster: Cluster, host: Host) -> list[Resource]:
     later = f'sleep {ABSENCE}; [ "$(cat {AWAY})" != $0 ] || {{ rm {AWAY}; {start}; }}'
     return [
         replace(item, apply=f"echo $$ >{AWAY}; setsid sh -c '{later}' $$ </dev/null >/dev/null 2>&1 &\n{item.apply}")
-        for item in stop_step(AGENT).resources(cluster, host, facts)
+        for item in services.stop_step(AGENT).resources(cluster, host, facts)
         if isinstance(item, Command)
     ]
 

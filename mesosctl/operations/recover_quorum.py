@@ -240,12 +240,7 @@ def _step(name: str) -> Step:
 
 def _services() -> list[Step]:
     """The stages of ZooKeeper's clients, with their services started. Some have settings that name the lost hosts."""
-
-    def started(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-        declared = tasks.resources_of(stage, cluster, host, facts)
-        return [replace(item, start=True) if isinstance(item, Service) else item for item in declared]
-
-    return [Step(step.stage, partial(started, step.stage)) for step in services.start_steps()[1:]]
+    return [services.started(step.stage) for step in services.start_steps()[1:]]
 
 
 def _prepared(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -1,7 +1,8 @@
-"""The steps that start and stop all services of the cluster."""
+"""The steps that start, restart and stop the cluster's services."""
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -23,15 +24,30 @@ def start_steps() -> list[Step]:
     return [Step(stage, partial(_installed_services, stage), Effect.START) for stage in stages]
 
 
+def started(stage: tasks.Stage) -> Step:
+    """A whole stage as in bootstrap, except that it also starts stopped services."""
+
+    def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        declared = tasks.resources_of(stage, cluster, host, facts)
+        return [replace(item, start=True) if isinstance(item, Service) else item for item in declared]
+
+    return Step(stage, resources)
+
+
 def _installed_services(stage: tasks.Stage, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """Return the services of a stage, started. Those that the same stage has yet to install are left to `bootstrap`."""
     declared = tasks.resources_of(stage, cluster, host, facts)
+    left_out = not_installed(declared, facts)
+    return [replace(item, start=True) for item in declared if isinstance(item, Service) and item.name not in left_out]
+
+
+def not_installed(declared: Sequence[Resource], facts: Facts) -> list[str]:
+    """Return the services that only `bootstrap` may start: it has yet to write their units, or to take them over."""
     unwritten = {item.path for item in declared if isinstance(item, File)} - facts.ownership.paths
-    return [
-        replace(item, start=True)
-        for item in declared
-        if isinstance(item, Service) and (item.name in facts.enabled or unwritten.isdisjoint(unit_paths(item.name)))
-    ]
+    foreign = facts.mesos.strangers.keys() - facts.mesos.installed
+    if facts.zookeeper.config != "absent" and not facts.zookeeper.ours:
+        foreign.add("zookeeper")
+    new = (item.name for item in declared if isinstance(item, Service) and item.name not in facts.enabled)
+    return [name for name in new if name in foreign or unwritten.intersection(unit_paths(name))]
 
 
 def restart_step(component: Component, request: str) -> Step:

@@ -23,7 +23,7 @@ from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
 from mesosctl.operations import services
 from mesosctl.operations.base import Impact, StepsOperation
-from mesosctl.operations.preconditions import no_disaster
+from mesosctl.operations.start_cluster import StartCluster
 from mesosctl.text import host_list
 
 
@@ -37,12 +37,10 @@ def start_cluster(inventory: Path, dry_run: bool, options: RunOptions) -> ExitCo
     Starts ZooKeeper first, then the masters, the agents and Marathon. Returns once every service is ready: ZooKeeper
     has a quorum and a leader, one master leads, all agents are registered with it, and one Marathon leads and is
     connected to it. Running services are not restarted unless their configuration has changed. Exits with 1 if a
-    service does not become ready, and shows the end of its log.
+    service is not installed, or does not become ready; then it shows the end of its log.
     """
     session = Session(inventory, options)
-    requires = [no_disaster] if session.context.is_whole else []
-    operation = StepsOperation(action="start-cluster", steps=services.start_steps(), requires=requires)
-    code = session.apply(operation, yes=True, dry_run=dry_run)
+    code = session.apply(StartCluster(), yes=True, dry_run=dry_run)
     if dry_run or code is not ExitCode.OK:
         return code
     status = once_settled(session.status)

@@ -33,6 +33,7 @@ from tests.unit.cli.test_cli_outcome import PHRASE, cli  # noqa: F401
 from tests.unit.components.test_safety_checks_zookeeper import DATA, member
 from tests.unit.fake_hosts import FakeHosts
 from tests.unit.operations.test_backup_trees import instance, tree
+from tests.unit.refusing_checks import assert_each_check_stops
 
 UUID = uuid.UUID(int=1)
 TASK, VOLUME = f"db.instance-{UUID}._app.1", f"db#data#{UUID}"
@@ -305,6 +306,16 @@ def survivors(hosts, monkeypatch):
 
 
 RECOVER = "recover quorum m3 m4 m5"
+
+
+def test_no_quorum_is_rebuilt_if_a_check_refuses(mesosctl, hosts, survivors):
+    assert "ownership" in assert_each_check_stops(f"{RECOVER} -y", mesosctl, hosts)
+
+
+@pytest.mark.parametrize("line", [f"restore file {PHRASE} -y", "recover without-backup -y"])
+def test_no_data_are_recovered_if_a_check_refuses(line, mesosctl, hosts, backup):
+    empty_the_servers(hosts)
+    assert assert_each_check_stops(line, mesosctl, hosts) == ["ZooKeeper's data"]
 
 
 def test_the_lost_quorum_is_named_with_its_command(mesosctl, hosts, survivors):

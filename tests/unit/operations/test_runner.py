@@ -23,15 +23,15 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.runner import perform
-from mesosctl.problems import Problem
+from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
-from mesosctl.tasks import safety_checks
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.cli.test_dry_run import commands
 from tests.unit.fake_hosts import FakeHosts
+from tests.unit.refusing_checks import DANGER, assert_each_check_stops
 
-GUARDED = [
+INSTALLING = [
     "bootstrap -y",
     "secure -y",
     "secure --rotate -y",
@@ -42,12 +42,11 @@ GUARDED = [
     "upgrade -y",
 ]
 OPERATIONS = [
-    *GUARDED,
+    *INSTALLING,
     *("start-cluster", "stop-cluster -y", "restart zookeeper -y", "proxy unset -y", "selinux set -y"),
     *("keys push", "keys rotate", "keys revoke -y", "drain a1 -y", "undrain a1", "rollback -y"),
     *("upgrade --finalize -y", "reset --yes-really demo", "patch -y", "reboot -y"),
 ]
-DANGER = Problem(id="danger", hosts=("m1",), text="data would be lost", fix="do not")
 
 
 @pytest.fixture
@@ -113,13 +112,22 @@ def test_an_operation_that_finds_the_cluster_locked_changes_nothing(line, holder
         held.release()
 
 
-@pytest.mark.parametrize("line", GUARDED)
-def test_an_operation_that_a_safety_check_refuses_changes_nothing(line, mesosctl, hosts, master, monkeypatch):
+WITHOUT_CHECKS = ("stop-cluster", "proxy unset", "selinux", "keys", "drain", "undrain", "upgrade --finalize", "patch")
+
+
+@pytest.mark.parametrize(
+    "line", [*(line for line in OPERATIONS if line != "reboot -y"), "proxy set http://192.0.2.8:3128 -y"]
+)
+def test_nothing_is_written_if_a_check_of_a_written_stage_refuses(line, mesosctl, hosts, monkeypatch):
+    """Fake hosts cannot reboot. The recoveries are held to the same rule in their own tests."""
     prepare(line)
-    before = control_machine()
-    monkeypatch.setattr(safety_checks, "judge", lambda *_, **__: [DANGER])
-    assert "[danger]" in mesosctl(line, 4).err
-    assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], [])
+    monkeypatch.setattr("mesosctl.cli.maintain.services.once_settled", Mock())
+    monkeypatch.setattr("mesosctl.inspection.status.works", lambda host: True)
+    if line == "rollback -y":
+        former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=())
+        monkeypatch.setattr(upgrade, "former", lambda run: former)
+    checks = assert_each_check_stops(f"{line} -o json", mesosctl, hosts)
+    assert checks or line.startswith(WITHOUT_CHECKS)
 
 
 @pytest.mark.parametrize("line", ["bootstrap", "secure", "remove a1", "reset", "stop-cluster", "keys revoke"])
@@ -221,7 +229,7 @@ def test_servers_outside_of_the_limit_are_surveyed_but_not_locked(mesosctl, host
     "line",
     [
         pytest.param(line, marks=pytest.mark.slow if line.startswith(("secure --rotate", "replace")) else ())
-        for line in (*GUARDED, "keys rotate")
+        for line in (*INSTALLING, "keys rotate")
         if line != "upgrade -y"
     ],
 )

@@ -24,6 +24,7 @@ from tests.surface import released
 from tests.surface.documents import fields
 from tests.unit import fake_hosts
 from tests.unit.operations.test_runner import cli, cluster, control_machine, hosts, master, mesosctl  # noqa: F401
+from tests.unit.refusing_checks import assert_each_check_stops
 
 ROTATION = ("old", "accepted", "used", "new")
 
@@ -77,6 +78,11 @@ def test_no_operation_begins_without_the_secrets(run, hosts):  # noqa: F811
     for line in ("plan", "bootstrap -y --limit a1", "secure -y", "secure --rotate -y", "keys push", "remove a1 -y"):
         assert "mesosctl recover secrets" in run(line, 4).err, line
         assert (control_machine().keys(), hosts.written) == ({Path("inventory.yaml").absolute()}, []), line
+
+
+def test_no_secrets_are_recovered_if_a_check_refuses(run, hosts):  # noqa: F811
+    lose_state()
+    assert "ownership" in assert_each_check_stops("recover secrets -y", run, hosts)
 
 
 def test_only_reset_may_do_without_the_secrets(run):

@@ -1,0 +1,59 @@
+"""Holds an operation to the rule of the gate: if a check of a stage that it writes refuses, nothing is written."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from mesosctl.operations import workflow
+from mesosctl.problems import Problem
+from mesosctl.tasks import Effect, safety_checks
+
+DANGER = Problem("danger", ("m1",), "data would be lost", "do not")
+
+
+def assert_each_check_stops(line, mesosctl, hosts):
+    """Run a command to see what it writes, and then once with each check of that refusing. Returns their names."""
+    before = _files()
+    original_hosts = {name: replace(host, resources=dict(host.resources)) for name, host in hosts.items()}
+    written = _written_by(line, mesosctl)
+    _put_back(before)
+    hosts.clear()
+    hosts.update(original_hosts)
+    hosts.written.clear()
+    checks = safety_checks.protecting(written)
+    for check in checks:
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(safety_checks, "CHECKS", [replace(check, find=lambda survey: [DANGER])])
+            # After a change through an API, the exit code would be 1.
+            assert "[danger]" in mesosctl(line, 4).err, check.name
+        assert (_files(), hosts.written, hosts.locked) == (before, [], []), check.name
+    return [check.name for check in checks]
+
+
+def _written_by(line, mesosctl):
+    """The components that a command really writes, each with its effect, whatever its plan declares."""
+    written, execute = set(), workflow.execute
+
+    def watch(run, steps, mode, **options):
+        for step in steps if mode.write else ():
+            written.update((name, Effect.REMOVE if mode.revert else step.effect) for name in step.stage.components)
+        execute(run, steps, mode, **options)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(workflow, "execute", watch)
+        mesosctl(line)
+    return written
+
+
+def _files():
+    """The files of the control machine, except the records that an operation was tried."""
+    paths = (path for path in Path.cwd().rglob("*") if path.is_file())
+    return {path: path.read_bytes() for path in paths if path.stem not in ("audit", "lock")}
+
+
+def _put_back(files):
+    for path in _files().keys() - files.keys():
+        path.unlink()
+    for path, content in files.items():
+        path.write_bytes(content)
