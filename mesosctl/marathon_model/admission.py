@@ -22,6 +22,7 @@ from mesosctl.marathon_model.group import RunSpec
 from mesosctl.marathon_model.output import app_json, pod_json
 from mesosctl.marathon_model.pod import Pod
 from mesosctl.marathon_model.secrets import SECRETS_OFF, secret_violations
+from mesosctl.marathon_model.stated_strategy import with_strategy_noted
 from mesosctl.marathon_model.validation import validate
 from mesosctl.marathon_model.validation_limits import excess
 from mesosctl.marathon_model.validation_pod import validate_pod
@@ -95,7 +96,7 @@ def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old:
     invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate(spec, features=features)
     if invalid or refused:
         raise ValidationError(*invalid, *refused)
-    return spec
+    return with_strategy_noted(spec, raw, old)
 
 
 def _new(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:

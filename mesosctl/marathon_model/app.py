@@ -287,6 +287,8 @@ class AppVersionInfo(msgspec.Struct, frozen=True, omit_defaults=True):
     0.4 made by cutting it off."""
     neverRoot: bool = False
     """A `deploy` login has given this Docker app a volume or a user, so agents must keep its tasks from being root."""
+    statesStrategy: bool = False
+    """Stored, but not shown: the definition asks for the default upgrade strategy, rather than leaving it out."""
 
 
 class App(msgspec.Struct, frozen=True):

@@ -197,9 +197,8 @@ def update_app(old: App, raw: object, *, partial: bool = True, network_name: str
 def _replacement(old: App) -> App:
     """An app with defaults in place of an old one. It keeps `maxLaunchDelaySeconds`, whose default was 300 in earlier
     releases: nothing may restart because of that."""
-    return App(
-        old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=old.versionInfo
-    )
+    info = old.versionInfo and msgspec.structs.replace(old.versionInfo, statesStrategy=False)
+    return App(old.id, maxLaunchDelaySeconds=old.maxLaunchDelaySeconds, version=old.version, versionInfo=info)
 
 
 def _complete(start: App, form: AppForm, network_name: str | None) -> App:

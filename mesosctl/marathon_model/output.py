@@ -79,7 +79,7 @@ def _value(value: object) -> object:
         elif isinstance(value, HttpCheck | TcpCheck) and value.port is not None:
             del made["portIndex"]
         elif isinstance(value, AppVersionInfo):
-            del made["hashedName"]
+            del made["hashedName"], made["statesStrategy"]
             if not value.neverRoot:
                 del made["neverRoot"]
         return made

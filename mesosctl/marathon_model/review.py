@@ -8,7 +8,7 @@ whenever the app changes, so an unchanged file passes.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 from itertools import chain, islice
 from typing import Any
 
@@ -22,6 +22,7 @@ from mesosctl.marathon_model.field_table import Kind
 from mesosctl.marathon_model.group import Group, RunSpec, absolute, find_spec, touched
 from mesosctl.marathon_model.job import JobSpec, job_app
 from mesosctl.marathon_model.job_admission import job_field
+from mesosctl.marathon_model.mistakes.data import DataBehindVips, host_paths
 from mesosctl.marathon_model.mistakes.fields import lost_fields
 from mesosctl.marathon_model.mistakes.labels import hidden_paths, ingress_labels, unshared_tasks, vips
 from mesosctl.marathon_model.mistakes.notice import Notice
@@ -34,9 +35,12 @@ _DEEPEST_GROUP = 100
 
 
 class ChangeReview:
-    """Collects the parts of a verdict."""
+    """Collects the parts of a verdict. `with_volumes` counts the instances of a stored app that have volumes."""
 
-    def __init__(self, services: ClusterServices) -> None:
+    def __init__(
+        self, services: ClusterServices, with_volumes: Callable[[RunSpec], int] = lambda spec: spec.instances
+    ) -> None:
+        self._with_volumes = with_volumes
         self._services = services
         self.refusals: list[Finding] = []
         self.warnings: list[Finding] = []
@@ -71,7 +75,7 @@ class ChangeReview:
         """Judge the tree that the accepted edits have made."""
         for id, (kind, raw) in self._refused.items():
             self._file(id, lost_fields(kind, raw, None), is_introduced=True)
-        changed = touched(old, new)
+        changed, data = touched(old, new), DataBehindVips(old, self._with_volumes)
         changes_anything = any(action_of(*pair) != "none" for pair in changed.values())
         for id in sorted({*self._definitions, *changed, *restarted}):
             before, after = find_spec(old, id), find_spec(new, id)
@@ -87,6 +91,8 @@ class ChangeReview:
                 self._stored(id, self._notices(before, old), self._notices(after, new), outcome)
                 findings = (*self._mistakes[first_mistake:], *self.warnings[first_warning:])
                 outcome = replace(outcome, without_effect=tuple(dict.fromkeys(finding.field for finding in findings)))
+                if outcome.action != "none":
+                    self._file(id, chain(data.empty_volumes(before, after), host_paths(after)), is_introduced=True)
             self._consequences.append(outcome)
 
     def compare_job(self, before: JobSpec | None, after: JobSpec) -> None:
@@ -119,7 +125,7 @@ class ChangeReview:
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)
 
     def _file(self, id: str, notices: Iterable[Notice], *, is_introduced: bool) -> None:
-        """File notices about lost fields."""
+        """File notices that cannot be compared with those about the stored definition."""
         for notice in islice(notices, MOST_FINDINGS):
             is_held = notice.is_mistake and (is_introduced or notice.is_typo)
             (self._mistakes if is_held else self.warnings).append(notice.about(id))

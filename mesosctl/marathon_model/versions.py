@@ -113,5 +113,8 @@ def _versioned(
     has_hashed_name = is_shortened(spec.id) and not keeps_cut_name(before or spec)
     defined = before if before is not None and same_config(before, spec) else spec
     is_never_root = isinstance(defined, App) and defined.is_never_root
-    info = AppVersionInfo(version, configured, hashedName=has_hashed_name, neverRoot=is_never_root)
+    states_strategy = spec.versionInfo is not None and spec.versionInfo.statesStrategy
+    info = AppVersionInfo(
+        version, configured, hashedName=has_hashed_name, neverRoot=is_never_root, statesStrategy=states_strategy
+    )
     return _replace(spec, version=version, versionInfo=info)

@@ -27,18 +27,20 @@ from mesosctl.text import plural
 @id_argument
 @click.argument("instances", metavar="N", type=click.IntRange(min=0))
 @force_option
+@accept_mistake_option
 @deployment_options
 def scale(
     id: str,
     instances: int,
     force: bool,
+    accepted: tuple[str, ...],
     dry_run: bool,
     options: WaitOptions,
     quiet: bool,
     connection: ClusterConnection,
 ) -> ExitCode:
     """Set the number of instances of an app; 0 suspends it."""
-    operation = ScaleApp(name=id, instances=instances, options=options, force=force)
+    operation = ScaleApp(name=id, instances=instances, options=options, force=force, accepted=accepted)
     return perform(operation, ScaleView(quiet=quiet), connection, dry_run=dry_run, quiet=quiet)
 
 

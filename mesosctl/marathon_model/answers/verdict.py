@@ -74,8 +74,16 @@ class Code(StrEnum):
     """A writable relative `hostPath` that names nothing. What is written there is lost at the next restart."""
     UNKNOWN_REFERENCE = "unknown-reference"
     """A dependency, or a variable such as `$PORT1`, that names nothing."""
+    SPLIT_DATA = "split-data"
+    """A new, empty volume behind a VIP that serves the data of another app."""
 
     # Warnings.
+    EMPTY_VOLUME = "empty-volume"
+    """A new, empty volume behind a VIP that serves the app's own data."""
+    UNPINNED_HOST_PATH = "unpinned-host-path"
+    """A writable directory of the host, in an app that may start on another one."""
+    NO_ROOM = "no-room"
+    """As the agents are now, the new instances could not be placed."""
     NO_EFFECT = "no-effect"
     """A field or label that is ignored without harm."""
     UNCOVERED_VOLUME = "uncovered-volume"

@@ -92,6 +92,7 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
     instances: int
     options: WaitOptions
     force: bool = False
+    accepted: Sequence[str] = ()
 
     def plan(self, connection: ClusterConnection) -> AppsPlan:
         present = find(connection, self.name).spec
@@ -101,7 +102,8 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
         plan = AppsPlan(
             pending=pending, changes=(SpecChange(id=present["id"], kind=kind, before=present, after=desired),)
         )
-        return admitted(plan, connection, change_of([desired], force=self.force, partial=True), command="app scale")
+        requests = change_of([desired], force=self.force, partial=True)
+        return admitted(plan, connection, requests, command="app scale", accepted=self.accepted)
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes

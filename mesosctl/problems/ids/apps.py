@@ -63,10 +63,16 @@ IDS = (
     ),
     declare(
         IdKind.MISTAKE,
+        "split-data",
+        meaning="A new, empty volume would be behind a VIP that serves another app's data, as after a change of `id`.",
+        advice="Keep the id, or choose another VIP. Accept it for a member that gets its data from the others.",
+    ),
+    declare(
+        IdKind.MISTAKE,
         "waiting-data",
         meaning="A new app or pod may start on another agent than the one where `volume restore` has left data for it. "
         "It would get an empty volume.",
-        advice="Add the constraint on `hostname` that the message shows.",
+        advice="Add the constraint on `hostname`, or the volume's name, that the message shows.",
     ),
     declare(
         IdKind.CAUSE,

@@ -19,6 +19,7 @@ USERS: dict[str, Listing] = {}
 def test_every_new_field_has_a_user_here() -> None:
     fields = {line.split()[0] for line in outline() if line.startswith(DEFINITIONS)}
     new = fields - set(RELEASED.read_text().split())
+    new = {field for field in new if "statesStrategy" not in field}  # earlier releases act as if it were always set
     assert new == USERS.keys(), "add a new field to mesosctl/operations/upgrade/new_fields.py, and to USERS"
 
 

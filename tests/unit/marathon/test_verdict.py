@@ -181,6 +181,35 @@ def test_a_volume_that_grows_and_moves_is_neither_created_nor_released() -> None
     assert (effect.volumes, effect.changed_volumes) == (GainedAndLost(), (VolumeChange("/old", "/new", 8, 16),))
 
 
+@pytest.mark.parametrize(
+    ("volume", "constraints", "warns"),
+    [
+        (mount("/srv/data"), [], True),
+        (mount("/srv/data"), [["hostname", "LIKE", "h1|h2"]], True),
+        (mount("/srv/data"), [["hostname", "UNIQUE"]], True),
+        (mount("/srv/data"), [["hostname", "IS", "h1"]], False),
+        (mount("/srv/data", "RO"), [], False),
+        (mount("/var/run/app.sock"), [], False),
+    ],
+)
+def test_a_writable_host_path_of_an_app_that_can_move_is_a_warning(volume: Json, constraints: Any, warns: bool) -> None:
+    verdict = previewed(web({"volumes": [volume]}, constraints=constraints))
+    assert [warning.code for warning in verdict.warnings] == (["unpinned-host-path"] if warns else [])
+    assert (verdict.mistakes, verdict.consequences[0].without_effect) == ((), ())
+
+
+@pytest.mark.parametrize(
+    ("change", "mistakes", "warnings"),
+    [({"id": "/shop/renamed"}, ["split-data"], []), ({"instances": 2}, [], ["empty-volume"]), ({"mem": 512}, [], [])],
+)
+def test_an_empty_volume_behind_a_vip_with_data(change: Json, mistakes: list[str], warnings: list[str]) -> None:
+    ports = [{"containerPort": 80, "labels": VIP}]
+    stored = web({"volumes": [DATA, mount("db-data")], "portMappings": ports}, labels={})
+    verdict = previewed(stored | change, stored)
+    assert [mistake.code for mistake in verdict.mistakes] == mistakes
+    assert [warning.code for warning in verdict.warnings] == warnings
+
+
 def test_a_url_may_be_removed_but_not_lost_through_an_ignored_label() -> None:
     lost = GainedAndLost(lost=("https://web.example.com/",))
     removed = previewed(web(labels={"HAPROXY_GROUP": "external"}), web())

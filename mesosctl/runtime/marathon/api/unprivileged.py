@@ -38,7 +38,7 @@ _OPEN: dict[type, str] = {
     "resourceLimits secrets upgradeStrategy user version versionInfo",
     app.AppCheck: f"http tcp exec {_CHECK_TIMES}",
     app.AppHealthCheck: f"protocol host path portIndex port command ignoreHttp1xx ipProtocol {_HEALTH_TIMES}",
-    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName neverRoot",
+    app.AppVersionInfo: "lastScalingAt lastConfigChangeAt hashedName neverRoot statesStrategy",
     app.AppVolume: "containerPath hostPath mode persistent secret",
     app.Constraint: "fieldName operator value",
     app.Container: "type docker volumes portMappings",

@@ -5,9 +5,9 @@ from __future__ import annotations
 import asyncio
 
 import msgspec
-from aiohttp import web
+from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import ValidationError, Violation
+from mesosctl.marathon_model import RunSpec, ValidationError, Violation
 from mesosctl.marathon_model.answers.verdict import PATH, Change, Code
 from mesosctl.marathon_model.consequences import ClusterServices
 from mesosctl.marathon_model.edits import Presence, requests_of
@@ -18,6 +18,7 @@ from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.forecast import lack_of_room
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
 from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings
 
@@ -41,7 +42,7 @@ class VerdictRoutes:
         if len(change.groups) + len(change.pods) + len(change.jobs) > MOST_REQUESTS:
             message = f"a dry run takes at most {MOST_REQUESTS} groups, pods and jobs"
             raise ValidationError(Violation("/", message, Code.OVER_LIMIT, "split the change"))
-        review = ChangeReview(self._services())
+        review = ChangeReview(self._services(), self._instances_with_volumes)
         await self._rehearse_tree(request, change, review)
         jobs, presence = JobAdmission(self._context, request), Presence.NEW if change.create_only else Presence.ANY
         for raw in change.jobs:
@@ -59,9 +60,15 @@ class VerdictRoutes:
             restarted.update(rehearsed.restarted)
             await _pause(request)
         await asyncio.to_thread(review.compare, old, new, restarted)
+        if not review.refusals:
+            specs = [spec for id in sorted(restarted) if (spec := find_spec(new, id))]
+            review.warnings += await lack_of_room(self._context, request.headers.get(hdrs.AUTHORIZATION), specs)
         for id in sorted({*touched(old, new), *restarted}):
             if spec := find_spec(new, id):
                 review.warnings += foreseen_warnings(self._context.marathon, spec)
+
+    def _instances_with_volumes(self, spec: RunSpec) -> int:
+        return sum(instance.reservation is not None for instance in self._context.marathon.instances(spec.id))
 
     def _services(self) -> ClusterServices:
         marathon = self._context.marathon

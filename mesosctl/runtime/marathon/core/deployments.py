@@ -239,7 +239,10 @@ class Deployments:
             case "ScaleApplication" if after:
                 return DesiredState(after, after.instances, since=run.since, kills=kills)
             case "RestartApplication" if after:
-                return DesiredState(after, after.instances, replace=True, since=run.since, kills=kills)
+                had = before.instances if before else 0
+                return DesiredState(
+                    after, after.instances, replace=True, since=run.since, kills=kills, count_before=had
+                )
             case None if before:
                 return _before_its_turn(before, after)
             case "StopApplication" if before:

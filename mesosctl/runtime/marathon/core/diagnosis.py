@@ -28,8 +28,9 @@ from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.launch_queue import Launcher
-from mesosctl.runtime.marathon.core.obstacles import DeclinedOffer, Obstacle, may_be_freed, no_room, obstacle
+from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, DeclinedOffer, Obstacle, no_room, obstacle
 from mesosctl.runtime.marathon.core.port_checks import PortChecks
+from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
 
@@ -266,9 +267,9 @@ class Diagnoser:
             blocked = _absent_agents(bound[0], hosts)
         else:
             blocked = self._obstacle_in_offers(app, queued[0], declined)
-        if counts.old and may_be_freed(blocked, app, _old_definitions(app, active)):
-            message = f"{blocked.message}; the old instances still hold their resources"
-            blocked = blocked._replace(message=message, held_by_old=True)
+            if counts.old and self._fits_in_place_of_old(app, active, declined):
+                message = f"{blocked.message}; the old instances still hold their resources"
+                blocked = blocked._replace(message=message, fix=STOP_OLD_FIRST)
 
         details = WaitingInstances(
             instances=len(waiting),
@@ -304,6 +305,14 @@ class Diagnoser:
         )
         return _Unplaced(cause, details)
 
+    def _fits_in_place_of_old(
+        self, app: RunSpec, active: Sequence[Instance], declined: Sequence[DeclinedOffer]
+    ) -> bool:
+        launched = (instance for instance in active if instance.task)
+        old = [instance for instance in launched if config_version(instance.app) != config_version(app)]
+        offers, placed = (refusal.offer for refusal in declined), self._instances.agents(app.id)
+        return RoomForApp(self._launcher.matcher, app, offers, placed, self._clock.now()).suffices(1, without=old)
+
     def _obstacle_in_offers(self, app: RunSpec, instance: Instance, declined: Sequence[DeclinedOffer]) -> Obstacle:
         if not declined:
             return Obstacle("no-offers", "no agent offers resources: all are full, drained or down")
@@ -331,12 +340,6 @@ class Diagnoser:
 
     def _seconds_since(self, moment: float) -> int:
         return max(0, round(self._clock.now() - moment))
-
-
-def _old_definitions(app: RunSpec, active: Sequence[Instance]) -> list[RunSpec]:
-    """One for each launched instance of an earlier configuration."""
-    launched = (instance.app for instance in active if instance.task)
-    return [spec for spec in launched if config_version(spec) != config_version(app)]
 
 
 def _without_trouble(counts: InstanceCounts, urls: Sequence[AppUrl], *, is_deploying: bool) -> _Cause:

@@ -119,8 +119,8 @@ class Launcher:
         self._secrets = secrets
         self._lacking_secrets: set[str] = set()
         """Apps that passed up an offer because a secret was unavailable."""
-        self._matcher = Matcher(options, random)
-        self.jobs = JobRunner(options, clock, effects, random, self._matcher, secrets, self._want_offers)
+        self.matcher = Matcher(options, random)
+        self.jobs = JobRunner(options, clock, effects, random, self.matcher, secrets, self._want_offers)
         self.faults = Faults(clock)
         self.resizer = Resizer(options, clock, instances, definition, random, self.faults, self._want_offers)
         self._reviews = DefinitionReviews()
@@ -175,7 +175,7 @@ class Launcher:
 
     def connected(self, framework_id: str, region: str | None) -> None:
         """Marathon has subscribed, for the first time or again. `region` is the master's."""
-        self._framework_id, self._matcher.region = framework_id, region
+        self._framework_id, self.matcher.region = framework_id, region
         self._connected, self._suppressed = True, False
         self._revives.reset()
         for app_id in self._instances.waiting():
@@ -245,7 +245,7 @@ class Launcher:
         return next((violation.message for violation in self._secrets.violations(app)), None)
 
     def roles(self, app: RunSpec) -> Collection[str]:
-        return self._matcher.roles(app)
+        return self.matcher.roles(app)
 
     def _delayed_until(self, app: RunSpec) -> float:
         """Seconds since the epoch; 0 without a delay."""
@@ -327,7 +327,7 @@ class Launcher:
         longest, now = self._options.decline_seconds, self._clock.now()
         by_seconds: dict[float, list[Offer]] = {}
         for offer in offers:
-            by_seconds.setdefault(min(self._matcher.maintenance_left(offer, now) or longest, longest), []).append(offer)
+            by_seconds.setdefault(min(self.matcher.maintenance_left(offer, now) or longest, longest), []).append(offer)
         for seconds, declined in by_seconds.items():
             self._effects.decline(declined, seconds)
 
@@ -384,7 +384,7 @@ class Launcher:
         if not _may_go_to(instance, remaining.agent):
             return False
         own = Counter(site.agent for site in (instance.site, instance.spare) if site)
-        match = self._matcher.match(app, remaining, self._instances.agents(app.id) - own, self._clock.now())
+        match = self.matcher.match(app, remaining, self._instances.agents(app.id) - own, self._clock.now())
         if not isinstance(match, Match):
             return False
         reservation_id = f"{safe_id(app.id)}.{uuid.UUID(int=self._random.getrandbits(128), version=4)}"
@@ -432,7 +432,7 @@ class Launcher:
         now, remaining = self._clock.now(), use.remaining
         attempt = self._attempts.of(app.id, instance.since)
         placed = self._instances.agents(app.id) if app.constraints else ()
-        match = self._matcher.match(app, remaining, placed, now, instance.reservation)
+        match = self.matcher.match(app, remaining, placed, now, instance.reservation)
         if not isinstance(match, Match):
             if not use.launched:  # otherwise it is not the whole offer any more
                 attempt.unused(app, remaining, match, now)

@@ -58,6 +58,7 @@ from mesosctl.runtime.marathon.core.effects import (
     RootChanged,
     StateChange,
 )
+from mesosctl.runtime.marathon.core.giving_way import GivingWay
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks, ReadinessChecks
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
@@ -129,13 +130,13 @@ class Marathon:
         self._specs: dict[str, RunSpec] = {}
         self._version = ""
         self._connected = False
-        self._began = clock.monotonic()
+        self._began = self._connected_at = clock.monotonic()
         self._queue = ReconcileQueue(clock, self._reconcile_app)
         self._instances = Instances(clock, effects, self._queue.add)
         self._launcher = Launcher(
             options, clock, effects, self._instances, self._definition, self._random, self.secrets
         )
-        self.jobs = self._launcher.jobs
+        self.jobs, self.matcher = self._launcher.jobs, self._launcher.matcher
         self.secrets.more_users = lambda: self.jobs.apps
         self._health = HealthChecks(clock, effects, self._instances, self._unhealthy, self._queue.add)
         self._readiness = ReadinessChecks(clock, effects, self._instances, self._queue.add)
@@ -178,6 +179,8 @@ class Marathon:
             self._health.healthy,
             self.reconcile_soon,
         )
+        self._view = HealthView(self._health.healthy, self._ready, self._health.heard)
+        self._giving_way = GivingWay(clock, self._instances, self._launcher, self._view, self._reconcile_now)
         self._deployments = Deployments(clock, effects, self._queue.add, self._stopped, self._finished)
 
     def start(self, snapshot: Snapshot) -> None:
@@ -388,7 +391,7 @@ class Marathon:
 
         `region` is the master's; apps run there unless they ask for another one.
         """
-        self._connected = True
+        self._connected, self._connected_at = True, self._clock.monotonic()
         self._lifecycle.resend_kills()
         self.agents.connected()
         self._reconcile_tasks()
@@ -562,6 +565,10 @@ class Marathon:
         for app_id in (*self._specs, *self._instances.apps()):
             self._queue.add(app_id)
 
+    def _reconcile_now(self, app_id: str) -> None:
+        self._queue.add(app_id)
+        self._queue.run()
+
     def _reconcile_app(self, app_id: str) -> None:
         with self._launcher.faults.contained(app_id, "start and stop its instances"):
             self._launch_and_kill(app_id)
@@ -578,7 +585,9 @@ class Marathon:
             desired = DesiredState(app, app.instances) if app else DesiredState(instances[0].app, 0, remove=True)
         if desired.app.resident:
             desired = _replace(desired, lacks_room=self._lacks_room(desired, instances))
-        result = reconcile(desired, instances, HealthView(self._health.healthy, self._ready, self._health.heard))
+        result = reconcile(desired, instances, self._view)
+        if not (result.kill or result.launch):
+            self._make_way(desired)
         batch = max(_AT_ONCE, len(instances) // _BATCHES_PER_APP)
         launches = min(result.launch, self._room_in_queue(app_id))
         for instance in result.kill[:batch]:
@@ -591,6 +600,13 @@ class Marathon:
             self._queue.add(app_id)
         if result.done:
             self._deployments.done(app_id)
+
+    def _make_way(self, desired: DesiredState) -> None:
+        seconds_connected = self._clock.monotonic() - self._connected_at if self._connected else 0.0
+        if (instance := self._giving_way.choose(desired, seconds_connected)) and instance.agent:
+            message = f"instance on {instance.agent.host} stopped to make room for its successor"
+            self.history.incident(instance, EventKind.KILLED, message)
+            self._lifecycle.stop(instance)
 
     def _lacks_room(self, desired: DesiredState, instances: Sequence[Instance]) -> bool:
         """Whether an instance that is to be replaced waits for a larger reservation."""

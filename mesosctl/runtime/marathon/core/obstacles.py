@@ -20,6 +20,7 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 from mesosctl.runtime.marathon.core.structs import TaskAgent
 from mesosctl.runtime.protocol.offers import Offer
 
+STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}
 _UNITS = {"cpus": "CPUs", "mem": "MB of memory", "disk": "MB of disk", "gpus": "GPUs"}
 _EXCLUDED = (
@@ -45,8 +46,6 @@ class Obstacle(NamedTuple):
     message: str
     constraints: tuple[ConstraintMatch, ...] = ()
     shortages: tuple[Shortage, ...] = ()
-    held_by_old: bool = False
-    """Whether stopping the old instances may remove it."""
     fix: str = ""
 
 
@@ -98,22 +97,6 @@ def no_room(host: str, shortages: Sequence[Shortage] = (), ports: Sequence[int] 
 def refused_operation(host: str, operation: Offer.Operation.Type) -> Obstacle:
     fix = f"the masters' access control lists must allow {_RIGHTS[operation]} for Marathon's principal and role"
     return Obstacle("not-resized", f"the master does not carry out {operation.value} on {host}", fix=fix)
-
-
-def may_be_freed(blocked: Obstacle, app: RunSpec, old: Sequence[RunSpec]) -> bool:
-    """Whether the old instances, which run these definitions, hold enough of what the app lacks."""
-    if not old:
-        return False
-    if blocked.cause == "ports":
-        fixed = set(filter(None, app.host_ports))
-        return not fixed or any(fixed.intersection(spec.host_ports) for spec in old)
-    if blocked.cause == "resources":
-        held = [demand for spec in old for demand in demands(spec)]
-        return all(
-            shortage.needed <= round(shortage.largest_offer + sum(getattr(part, shortage.resource) for part in held), 3)
-            for shortage in blocked.shortages
-        )
-    return blocked.cause == "no-offers"
 
 
 def _amount(shortage: Shortage) -> str:

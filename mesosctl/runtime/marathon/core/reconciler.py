@@ -37,6 +37,8 @@ class DesiredState(msgspec.Struct, frozen=True):
     """Kill nothing, even if there are too many: under a new leader, a deployment starts from what it had reached."""
     remove: bool = False
     """Remove the app, and release what is reserved for it."""
+    count_before: int = 0
+    """With `replace`: the `count` before the deployment."""
     lacks_room: bool = False
     """A reservation is still too small for `app`, so no running instance is replaced yet."""
 
@@ -106,7 +108,7 @@ def _replace(
     left."""
     going = {i.id for i in old}
     new = [i for i in staying if i.id not in going]
-    least, most = _capacity(desired)
+    least, most = capacity(desired)
     ready = sum(view.ready(i) for i in new)
     serving: list[Instance] = []
     kill: list[Instance] = []
@@ -127,7 +129,7 @@ def _replace(
     return ReconcileResult(max(0, min(desired.count - len(new), most - there)), tuple(kill), False)
 
 
-def _capacity(desired: DesiredState) -> tuple[int, int]:
+def capacity(desired: DesiredState) -> tuple[int, int]:
     """The minimum of serving instances during an upgrade, and the maximum of existing ones."""
     strategy = desired.app.upgradeStrategy
     least = math.ceil(round(desired.count * strategy.minimumHealthCapacity, 6))

@@ -211,8 +211,6 @@ def _crash_fix(failing: FailingInstances) -> str:
 def _placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
     if obstacle.fix:
         return obstacle.fix
-    if obstacle.held_by_old:
-        return "request fewer resources, add an agent, or let old instances stop first: lower minimumHealthCapacity"
     if obstacle.cause == "resources":
         return "request less (mem and disk are in MB), or add an agent; see: mesosctl nodes"
     if obstacle.cause == "ports" and any(app.host_ports):

@@ -1,0 +1,112 @@
+"""Warns in a dry run of a release that will find no room, from what the master says is free right now.
+
+The master is asked with the login of Marathon's client. These are only warnings: the release itself goes by offers,
+and by then other apps may have made room.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from random import Random
+
+import aiohttp
+import msgspec
+from aiohttp import hdrs
+
+from mesosctl.marathon_model import RunSpec
+from mesosctl.marathon_model.answers.verdict import Code, Finding
+from mesosctl.marathon_model.stated_strategy import states_strategy
+from mesosctl.runtime.marathon.api.context import Context
+from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
+from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, no_room
+from mesosctl.runtime.marathon.core.offer_matching import RemainingOffer
+from mesosctl.runtime.marathon.core.reconciler import DesiredState, capacity
+from mesosctl.runtime.marathon.core.reservation_fit import ReservationFit
+from mesosctl.runtime.marathon.core.room import RoomForApp
+from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.runtime.protocol.basics import FrameworkID, OfferID
+from mesosctl.runtime.protocol.master import Response
+from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.runtime.resources import Resources
+
+_TIMEOUT = aiohttp.ClientTimeout(total=3)
+_Agent = Response.GetAgents.Agent
+
+
+async def lack_of_room(context: Context, login: str | None, restarted: Sequence[RunSpec]) -> list[Finding]:
+    """The warnings for the apps that will be restarted with these definitions. `login`: an `Authorization` header."""
+    agents = await _agents(context.master, login) if context.master and restarted else ()
+    return await asyncio.to_thread(lambda: list(_findings(context, agents, restarted))) if agents else []
+
+
+async def _agents(master: LeadingMaster, login: str | None) -> Sequence[_Agent]:
+    """Empty if the master does not tell."""
+    headers = {hdrs.ACCEPT: "application/json", **({hdrs.AUTHORIZATION: login} if login else {})}
+    url, ssl = master.url.with_path("/api/v1"), master.tls.context if master.tls else True
+    try:
+        async with (
+            aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, raise_for_status=True) as session,
+            session.post(url, json={"type": "GET_AGENTS"}, allow_redirects=False, ssl=ssl) as answer,
+        ):
+            response = msgspec.json.decode(await answer.read(), type=Response, strict=False)
+    except (aiohttp.ClientError, OSError, msgspec.MsgspecError):
+        return ()
+    return response.get_agents.agents if response.get_agents else ()
+
+
+def _findings(context: Context, agents: Sequence[_Agent], restarted: Sequence[RunSpec]) -> Iterator[Finding]:
+    usable = (agent for agent in agents if agent.active and not agent.deactivated)
+    offers = {offer.agent.id: offer for offer in (_as_offer(agent, context) for agent in usable)}
+    for spec in restarted:
+        instances = context.marathon.instances(spec.id)
+        running = [instance for instance in instances if instance.condition is Condition.RUNNING]
+        if running and spec.instances:
+            check = _reservations if spec.resident else _old_instances
+            yield from check(context, spec, running, offers)
+
+
+def _as_offer(agent: _Agent, context: Context) -> RemainingOffer:
+    info, framework_id = agent.agent_info, context.archive.framework_id or ""
+    assert info.id
+    free = Resources.of(agent.total_resources) - Resources.of(agent.allocated_resources).unallocated()
+    offer = Offer(
+        id=OfferID(""),
+        framework_id=FrameworkID(framework_id),
+        agent_id=info.id,
+        hostname=info.hostname,
+        domain=info.domain,
+        attributes=info.attributes,
+        resources=free.messages(),
+    )
+    return RemainingOffer.of(offer, framework_id)
+
+
+def _reservations(
+    context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
+) -> Iterator[Finding]:
+    free = {agent_id: offer.pool for agent_id, offer in offers.items()}
+    for instance in running:
+        if (site := instance.site) and (offer := offers.get(site.agent.id)):
+            idle = offer.reserved.get(site.reservation.id, ())
+            fit = ReservationFit(instance, spec, idle, free[site.agent.id], context.setup.role, Random(0))
+            free[site.agent.id] = fit.free
+            if fit.is_short:
+                obstacle = no_room(site.agent.host, fit.shortages, fit.missing_ports)
+                yield Finding(Code.NO_ROOM, spec.id, "/", obstacle.message, obstacle.fix)
+
+
+def _old_instances(
+    context: Context, spec: RunSpec, running: Sequence[Instance], offers: Mapping[str, RemainingOffer]
+) -> Iterator[Finding]:
+    least_serving, _ = capacity(DesiredState(spec, spec.instances))
+    if len(running) > least_serving or (len(running) > 1 and not states_strategy(spec)):
+        return  # an old instance may stop first
+    placed = Counter(instance.agent for instance in running if instance.agent)
+    room = RoomForApp(context.marathon.matcher, spec, offers.values(), placed, context.marathon.now)
+    before_first_stop = min(spec.instances, least_serving - len(running) + 1)
+    if not room.suffices(before_first_stop) and room.suffices(spec.instances, without=running):
+        reason = "its upgrade strategy forbids that" if states_strategy(spec) else "no other would serve meanwhile"
+        message = f"the release will fail: a new instance fits only after an old one has stopped, and {reason}"
+        yield Finding(Code.NO_ROOM, spec.id, "/", message, STOP_OLD_FIRST)

@@ -1,0 +1,67 @@
+"""Works out whether an app's new instances would fit on the agents, beside its old ones or in their place."""
+
+from __future__ import annotations
+
+from collections import Counter, deque
+from collections.abc import Iterable, Sequence
+
+from mesosctl.marathon_model import RunSpec
+from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, demands
+from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
+from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
+from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, OfferID
+from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.runtime.resources import Form, Resources
+
+
+class RoomForApp:
+    """`offers` have what is free; an agent without one is taken to be full. `placed` counts the app's instances."""
+
+    def __init__(
+        self, matcher: Matcher, app: RunSpec, offers: Iterable[RemainingOffer], placed: Counter[TaskAgent], now: float
+    ) -> None:
+        self._matcher = matcher
+        self._app = app
+        self._offers = {offer.agent.id: offer for offer in offers}
+        self._placed = placed
+        self._now = now
+
+    def suffices(self, count: int, without: Sequence[Instance] = ()) -> bool:
+        """Whether `count` more instances fit once these have stopped."""
+        placed = self._placed - Counter(instance.agent for instance in without if instance.agent)
+        turns, misses = deque(self._offers_without(without)), 0
+        while count > 0 and misses < len(turns):
+            offer = turns.popleft()
+            match = self._matcher.match(self._app, offer, placed, self._now)
+            if isinstance(match, Match):
+                count, misses = count - 1, 0
+                placed[offer.agent] += 1
+                turns.append(offer._replace(pool=match.left))
+            elif match == (Reason.CONSTRAINT,):  # with GROUP_BY, it may fit once other groups have grown
+                misses += 1
+                turns.append(offer)
+        return count <= 0
+
+    def _offers_without(self, stopped: Sequence[Instance]) -> Iterable[RemainingOffer]:
+        """The agents of these instances come first."""
+        offers: dict[str, RemainingOffer] = {}
+        for instance in stopped:
+            if agent := instance.agent:
+                offer = offers.get(agent.id) or self._offers.get(agent.id) or _empty_offer(agent)
+                free = Resources.of(offer.pool.resources()).unallocated() + self._used_by(instance)
+                offers[agent.id] = offer._replace(pool=ResourcePool(free.messages(Form.REFINED)))
+        return [*offers.values(), *(offer for id, offer in self._offers.items() if id not in offers)]
+
+    def _used_by(self, instance: Instance) -> Resources:
+        parts = demands(instance.app)
+        amounts = [
+            f"{name}:{sum(getattr(part, name) for part in parts):.3f}" for name in ("cpus", "mem", "disk", "gpus")
+        ]
+        if ports := [f"{port}-{port}" for task in instance.tasks for port in task.host_ports]:
+            amounts.append(f"ports:[{','.join(ports)}]")
+        return Resources.parse(";".join(amounts), default_role=next(iter(self._matcher.roles(instance.app))))
+
+
+def _empty_offer(agent: TaskAgent) -> RemainingOffer:
+    offer = Offer(id=OfferID(""), framework_id=FrameworkID(""), agent_id=AgentID(agent.id), hostname=agent.host)
+    return RemainingOffer(offer, agent, ResourcePool(()), {})
