@@ -82,7 +82,8 @@ def _complete(operation: Operation[P, R], context: Context) -> Context:
     """Add what the hosts know to the inventory, provided that they are this cluster's."""
     context = context.completed()
     context.check_identity(may_shrink=operation.may_shrink)
-    if operation.shows_left_out:
+    has_new_hosts = not all(facts.enabled for facts in context.facts.values())
+    if operation.shows_left_out and has_new_hosts:  # later, `check` and `validate` still say it
         for note in origins.notes(context.cluster.origins.left_out):
             context.events.warn(f"note: {note}")
     return context

@@ -2,12 +2,14 @@
 
 import json
 import sys
+from dataclasses import replace
 from pathlib import Path
 
 import click
 import pytest
 
 from mesosctl.cli.layout import fitted
+from mesosctl.model import origins
 from mesosctl.resources.types import Account, Archive, Block, Directory, File, Link, Packages, Service
 from mesosctl.transport import TransportError
 from mesosctl.transport.host_key_scan import State
@@ -65,10 +67,11 @@ def sit_at_a_terminal(monkeypatch):
     monkeypatch.setattr(click, "confirm", lambda question: "fingerprints" in question)
 
 
-def test_the_first_log_has_at_most_100_lines(mesosctl):
+def test_the_first_log_has_at_most_100_lines_and_no_warning(mesosctl):
     printed = mesosctl("bootstrap --yes")
     assert len((printed.out + printed.err).splitlines()) <= 100
     assert "\n  created /etc/profile.d/proxy.sh on 5 hosts\n" in printed.out
+    assert "warning" not in printed.err
 
 
 def test_the_first_plan_fits_a_screen_and_names_what_it_replaces(mesosctl, hosts, monkeypatch):
@@ -82,6 +85,14 @@ def test_the_first_plan_fits_a_screen_and_names_what_it_replaces(mesosctl, hosts
     assert len(plan.splitlines()) < 24, plan
     assert "change /root/.m2/settings.xml on 5 hosts" in plan
     assert "create /etc/profile.d/proxy.sh" in mesosctl("bootstrap -v", 4).out
+
+
+def test_defaults_that_are_left_out_are_mentioned_only_while_a_host_is_new(mesosctl, hosts, monkeypatch):
+    monkeypatch.setattr(origins, "notes", lambda left_out: ["left out"])
+    assert "note: left out" in mesosctl("bootstrap --yes").err
+    for host in hosts.values():
+        host.facts = replace(host.facts, enabled=frozenset({"docker"}))
+    assert "note: left out" not in mesosctl("plan", 2).err
 
 
 def test_wrapping_keeps_commands_and_quoted_source_whole(capsys, monkeypatch):
