@@ -134,7 +134,10 @@ def test_a_task_that_ignores_sigterm_is_killed_after_its_grace_period(master: Fa
     master.send(agent_protocol.KillTask(FRAMEWORK_ID, TaskID("a")))
     (*_, status) = master.statuses_until(lambda status: status.state in TERMINAL)
     assert time.monotonic() - start >= 1.5, "the whole grace period; no load can shorten it"
-    assert (status.state, status.message) == ("TASK_KILLED", "Command terminated with signal Killed")
+    assert (status.state, status.message) == (
+        "TASK_KILLED",
+        "Command terminated with signal Killed; killed after its grace period of 1.5 s",
+    )
     assert "no" in agent.sandbox("a").joinpath("stdout").read_text()
 
 

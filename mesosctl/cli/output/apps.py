@@ -122,12 +122,13 @@ class AppsView(OperationView[AnyPlan, AppEvent, AppsOutcome]):
 
     def _show_report(self, report: AppReport) -> None:
         warnings = [*(f"warning: {doubt}" for doubt in report.doubts), *warning_lines(report.access)]
+        is_fine = report.works and not report.access.warns_of_loss
         if self.quiet:
-            for warning in () if report.works else warnings:
+            for warning in () if is_fine else warnings:
                 say(f"{report.id}: {warning}", err=True)
             return
         summary = f"{report.id} is {report.reached}" + (f": {report.state.summary}" if report.state else "")
-        say(f"✔ {summary}" if report.works else f"! {summary}", colour="green" if report.works else "yellow")
+        say(f"✔ {summary}" if is_fine else f"! {summary}", colour="green" if is_fine else "yellow")
         for line in (*report.addresses, *access_lines(report.access)):
             say(f"  {line}")
         for warning in warnings:

@@ -41,6 +41,8 @@ def _move_lines(plan: Departure, move: VolumeMove) -> Iterator[str]:
     else:
         yield "    free space and images will be checked there first"
         yield "    its instance will be stopped during the copy; the original will be deleted once it is healthy there"
+    if not (move.keeps_hostname or move.is_copied):
+        yield "    its host name will change: a program that files its data under that name would start empty"
 
 
 def _loss_line(host: str, loss: VolumeLoss) -> str:

@@ -39,6 +39,13 @@ class AppAccess:
     warnings: tuple[AppWarning, ...] = ()
 
     @property
+    def warns_of_loss(self) -> bool:
+        """Whether work has been lost, or data will be, even if the app works."""
+        return any(
+            warning.code in (WarningCode.GRACE_EXCEEDED, WarningCode.UNCOVERED_VOLUME) for warning in self.warnings
+        )
+
+    @property
     def served(self) -> list[AppUrl]:
         return [url for url in self.urls if url.state == UrlState.SERVED]
 

@@ -44,6 +44,7 @@ class VolumeMove:
     is_suspended: bool = False
     is_copied: bool = False
     """An interrupted run has already switched it to the copy."""
+    keeps_hostname: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -261,4 +262,5 @@ def _move(resident: Resident, origin: VolumeSite, to: str, *, is_copied: bool = 
         to=to,
         is_suspended=resident.suspended,
         is_copied=is_copied,
+        keeps_hostname=resident.keeps_hostname,
     )

@@ -29,6 +29,8 @@ _FEATURES = {
     "long id": _Feature("limits", "cuts a long id to get its DNS name, so the name with a hash will stop resolving"),
     "route": _Feature("ingress_policy", "ignores the labels HAPROXY_n_TIMEOUT and HAPROXY_n_BACKEND_PROTOCOL"),
     "numeric user": _Feature("limits", "cannot start a container whose `user` is a number"),
+    "check host": _Feature("hostnames", "ignores the `host` of a check, so the check may fail"),
+    "host name": _Feature("hostnames", "gives each new container a random host name, and forgets the present one"),
     "never root": _Feature("limits", "will run new tasks as the image's user, even if that is root"),
     "moved volume": _Feature("resizing", "cannot start a command whose volume has moved to another path"),
 }
@@ -78,6 +80,9 @@ def _features(spec: Json) -> Iterator[str]:
         yield "limits"
     if any("port" in spec.get("check", {}).get(kind, ()) for kind in ("http", "tcp")):
         yield "check"
+    pod_checks = (member.get("healthCheck", {}).get("http", {}) for member in spec.get("containers", ()))
+    if any("host" in check for check in (*spec.get("healthChecks", ()), *spec.get("readinessChecks", ()), *pod_checks)):
+        yield "check host"
     of_pod = spec.get("scheduling", {}).get("placement", {}).get("constraints", ())
     if "@region" in (
         *(constraint[0] for constraint in spec.get("constraints", ())),
@@ -97,6 +102,10 @@ def _features(spec: Json) -> Iterator[str]:
         yield "never root"
     volumes = container.get("volumes", ())
     persistent = [PurePosixPath(volume["containerPath"]) for volume in volumes if "persistent" in volume]
+    parameters = {parameter["key"] for parameter in container.get("docker", {}).get("parameters", ())}
+    has_own_network = any(network.get("mode") != "host" for network in spec.get("networks", ()))
+    if persistent and "docker" in container and has_own_network and "hostname" not in parameters:
+        yield "host name"
     mounted = [PurePosixPath(volume["hostPath"]) for volume in volumes if volume.get("hostPath")]
     if any(path.is_relative_to(directory) for path in mounted for directory in persistent):
         yield "volume" if "docker" in container else "moved volume"

@@ -58,6 +58,7 @@ FEATURES = {
     "serving": "runtime/marathon/core/serving.py",
     "container_proxy": "runtime/agent/container_proxy.py",
     "ingress_policy": "runtime/ingress/proofs.py",
+    "hostnames": "runtime/marathon/core/resident_containers.py",
     "moves": "marathon_model/answers/residents.py",
     "resizing": "marathon_model/volume_changes.py",
 }
@@ -300,7 +301,7 @@ def _obstacles(answer: PrintedValues) -> Iterator[str]:
     for path in answer.all("secured"):
         yield f"{path} now has different TLS settings or authorities"
     if answer.all("grown"):
-        yield "its agent now has other resources, disks, attributes or a zone"
+        yield "its agent now has other resources, disks, attributes or a zone, or another name or port"
 
 
 def mark_complete(run: Run, *, implicit: bool) -> None:

@@ -12,7 +12,13 @@ from tests.unit.compatibility.test_stored_names import outline
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")
 
-USERS: dict[str, Listing] = {}
+USERS: dict[str, Listing] = {
+    "marathon:app:.healthChecks?[].host?": Listing(apps=[{"id": "/a", "healthChecks": [{"host": "a"}]}]),
+    "marathon:app:.readinessChecks?[].host?": Listing(apps=[{"id": "/a", "readinessChecks": [{"host": "a"}]}]),
+    "marathon:pod:.containers[].healthCheck?.http?.host?": Listing(
+        pods=[{"spec": {"id": "/a", "containers": [{"healthCheck": {"http": {"host": "a"}}}]}}]
+    ),
+}
 """For each field that is new, something that uses it."""
 
 

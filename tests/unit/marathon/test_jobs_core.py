@@ -101,7 +101,15 @@ def test_run_takes_what_apps_leave_and_is_not_an_app() -> None:
     assert ([each.app_id for each in leader.marathon.instances()], leader.effects.kills) == (["/web"], [])
 
 
-@pytest.mark.parametrize(("message", "code"), [(EXIT_3, 3), ("Command terminated with signal Killed", 137), ("", None)])
+@pytest.mark.parametrize(
+    ("message", "code"),
+    [
+        (EXIT_3, 3),
+        ("Command terminated with signal Killed", 137),
+        ("Command terminated with signal Killed; killed after its grace period of 3 s", 137),
+        ("", None),
+    ],
+)
 def test_failed_run_has_the_exit_code_of_a_shell(message: str, code: int | None) -> None:
     leader = Leader().define()
     leader.status(leader.started(), TaskState.TASK_FAILED, message=message)

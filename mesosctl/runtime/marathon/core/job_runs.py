@@ -97,6 +97,7 @@ def _exit_code(message: str) -> int | None:
     if exited := re.search(r"exited with status (\d{1,3})\b", message):
         return int(exited[1])
     words = message.removesuffix(" (core dumped)")
+    ending = words.partition(";")[0]
     return next(
-        (128 + number for number in signal.Signals if words.endswith(f"signal {signal.strsignal(number)}")), None
+        (128 + number for number in signal.Signals if ending.endswith(f"signal {signal.strsignal(number)}")), None
     )
