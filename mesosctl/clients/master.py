@@ -45,6 +45,8 @@ class Agent:
     free: Mapping[str, float] = field(default_factory=dict)
     """The part of them that no task uses."""
     connected: bool = True
+    held: Sequence[Json] = field(default=(), compare=False, repr=False)
+    """The `Resource`s that are in use or reserved dynamically, each with the role that the agent's flags give it."""
 
     def value_of(self, name: str) -> str | None:
         """The value that a constraint's field has on this agent, None if it has no such field."""
@@ -303,7 +305,24 @@ def agent_from(view: Json) -> Agent:
         total={name: total.get(name, 0) for name in SCALARS},
         free={name: total.get(name, 0) - used.get(name, 0) for name in SCALARS},
         connected=bool(view.get("active", True)),
+        held=_held(view),
     )
+
+
+def _held(view: Json) -> list[Json]:
+    reserved = (resource for of_role in (view.get("reserved_resources_full") or {}).values() for resource in of_role)
+    used = (resource for resource in view.get("used_resources_full") or () if not _outlasts_tasks(resource))
+    return [{**resource, "role": _static_role(resource)} for resource in (*filter(_outlasts_tasks, reserved), *used)]
+
+
+def _outlasts_tasks(resource: Json) -> bool:
+    is_dynamic = any(reservation.get("type") == "DYNAMIC" for reservation in resource.get("reservations", ()))
+    return is_dynamic or "persistence" in resource.get("disk", ())
+
+
+def _static_role(resource: Json) -> str:
+    reservations = resource.get("reservations", ())
+    return next((reservation["role"] for reservation in reservations if reservation.get("type") == "STATIC"), "*")
 
 
 def _task(framework: Json, task: Json) -> MasterTask:

@@ -42,7 +42,16 @@ def allowed_hostnames(definition: Spec, hostnames: Iterable[str]) -> list[str]:
     return [name for name in hostnames if all(_allows(constraint, name, []) for constraint in constraints)]
 
 
+def matches(definition: Spec, agent: Agent) -> bool:
+    """Whether the constraints allow a first instance on this agent."""
+    return all(_allows(constraint, agent.value_of(constraint.fieldName), []) for constraint in _constraints(definition))
+
+
 def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
+    return (constraint for constraint in _constraints(definition) if constraint.fieldName in ("hostname", "@hostname"))
+
+
+def _constraints(definition: Spec) -> Iterator[Constraint]:
     """Apps, pods and jobs each have their own form."""
     placement = (definition.get("scheduling") or {}).get("placement") or {}
     of_pod = placement.get("constraints") or ()
@@ -52,7 +61,7 @@ def constraints_on_hostname(definition: Spec) -> Iterator[Constraint]:
         *((rule["fieldName"], rule["operator"], rule.get("value")) for rule in of_pod),
         *((rule["attribute"], rule["operator"].replace("EQ", "IS"), rule.get("value")) for rule in of_job),
     )
-    return (Constraint(*words) for words in written if words[0] in ("hostname", "@hostname"))
+    return (Constraint(*words) for words in written)
 
 
 def lacking(needs: Mapping[str, float], free: Mapping[str, float]) -> list[str]:

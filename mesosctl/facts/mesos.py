@@ -104,6 +104,8 @@ class MesosFacts:
     """The roles that they are reserved for."""
     trash_paths: tuple[str, ...] = ()
     """The destroyed ones that it still keeps there."""
+    reserved_paths: tuple[str, ...] = ()
+    """If the agent has data disks, the paths in its checkpoint of reservations and volumes."""
     present: Mapping[str, str] = field(default_factory=dict)
     """The runtime of the programs in the declared places that are not of a release by mesosctl, by program; "" for one
     that is missing."""
@@ -164,6 +166,7 @@ def read(answer: PrintedValues) -> MesosFacts:
         frameworks=dict(answer.pairs("mesos_framework")),
         volume_paths=tuple(answer.all("mesos_volume")),
         volume_roles=frozenset(path.split("/")[-2].replace(" ", "/") for path in answer.all("mesos_volume")),
+        reserved_paths=tuple(answer.all("mesos_reserved")),
         trash_paths=tuple(answer.all("mesos_trashed")),
         present=dict(answer.pairs("mesos_present")),
         unread=tuple(dict.fromkeys(path for _, path in answer.pairs("mesos_unread"))),

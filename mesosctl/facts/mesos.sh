@@ -166,7 +166,12 @@ for _program in mesos-master mesos-agent; do
 		# Apache Mesos writes protocol buffers, the bundled runtime JSON
 		case $(head -c 1 "$_dir/meta/slaves/latest/slave.info" 2>/dev/null) in
 		"") ;;
-		"{") tell mesos_checkpoint bundled ;;
+		"{")
+			tell mesos_checkpoint bundled
+			# its executors use the port that it last ran with, whatever the file has said since
+			read -r _info <"$_dir/meta/slaves/latest/slave.info" || :
+			case $_info in *'"port":'*) _info=${_info#*'"port":'} && tell mesos_flag "$_program MESOS_port=${_info%%[!0-9]*}" ;; esac
+			;;
 		*) tell mesos_checkpoint apache ;;
 		esac
 		for _run in "$_dir"/meta/slaves/latest/frameworks/*/executors/*/runs/*; do
@@ -186,6 +191,11 @@ for _program in mesos-master mesos-agent; do
 			read -r _name <"$_info" || :
 			case $_name in "{"*'"name":"'*) _name=${_name#*'"name":"'} && note mesos_framework "${_framework##*/} ${_name%%'"'*}" ;; esac
 		done
+		case $_flags in *'"root"'*)
+			cat "$_dir"/meta/resources/resources* 2>/dev/null | LC_ALL=C tr -c '\040-\176' '\n' | tr '"' '\n' | sort -u |
+				sed -n "s,^[^/]*/,$n mesos_reserved /,p"
+			;;
+		esac
 		for _path in "$_dir"/volumes/roles/*/*; do
 			[ ! -d "$_path" ] || note mesos_volume "$_path"
 		done

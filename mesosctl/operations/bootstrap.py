@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import agent_logins, hooks, proxy, workflow
+from mesosctl.operations import agent_changes, agent_logins, hooks, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.package_removals import SOFTWARE
@@ -45,6 +45,8 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             new_hosts_are_fit(context)
         if agent_logins.dropped_agents(context):
             refuse(agent_logins.cut_off_tasks(context), context.accepted)
+        if context.limit.stages is None or hooks.CONFIGURE in context.limit.stages:
+            refuse(agent_changes.refusals(context), context.accepted)
         if any("proxy" in step.stage.components for step in plan.steps):
             proxy.review(context, command="bootstrap", overrides=context.preview)
 

@@ -162,11 +162,10 @@ def test_a_copy_of_an_agent_joins_by_the_printed_advice(cluster):
     cluster.edit(lambda document: document["hosts"].update(h3=new))
     cluster.mesosctl("hosts", "trust", "--yes")
     refusal = cluster.mesosctl("bootstrap", "--yes", expect=ExitCode.REFUSED).stderr
-    assert "h3: an existing agent would not start with this change: it has the state of the agent on h2" in refusal
+    assert "h3: it has the state of the agent on h2" in refusal
     assert "would end" not in refusal
-    cluster.mesosctl("stop-cluster", "--limit", "h3", "--yes")
-    cluster.mesosctl("exec", "--limit", "h3", "--", "rm", "-r", "/var/lib/mesos/agent/meta")
-    assert "bootstrap --limit prepare" in cluster.mesosctl("bootstrap", "--limit", "h3", "--yes").stderr
+    accepted = cluster.mesosctl("bootstrap", "--limit", "h3", "--yes", "--accept", "agent-identity")
+    assert "bootstrap --limit prepare" in accepted.stderr
     cluster.mesosctl("bootstrap", "--limit", "prepare", "--yes")
     cluster.mesosctl("start-cluster", "--limit", "h3")
     assert cluster.green_status()["masters"]["agents"] == 2

@@ -125,7 +125,7 @@ def test_an_app_returns_to_its_volume_on_a_new_agent(tmp_path: Path, cause: str)
             (tmp_path / "agent/meta/boot_id").write_text("another")
         else:
             (tmp_path / "agent/meta/slaves/latest").unlink()
-        programs.start_agent("--attributes=kernel:new")
+        programs.start_agent("--attributes=kernel:new", "--reconfiguration_policy=equal")
         another(marathon, programs, ids)
         assert process not in processes_of(sleep), "two tasks write to one volume"
         assert marathon.running("/db")[0]["slaveId"] != before["slaveId"]

@@ -177,12 +177,11 @@ def test_a_reboot_of_the_agent(site: Site) -> None:
     site.mesosctl("verify")
 
 
-def test_a_reboot_as_another_agent(site: Site) -> None:
-    """With other attributes than before, a rebooted host is a new agent; without a reboot it would refuse to start."""
+def test_an_agent_keeps_its_id_through_a_reboot_with_other_attributes(site: Site) -> None:
     agent = agent_id(site)
     site.sh(AGENT, "systemctl stop mesos-agent")
     site.sh(AGENT, "echo 'export MESOS_attributes=rack:1' >>/usr/local/etc/mesos/mesos-agent-env.sh")
     site.lab.host(AGENT).reboot()
     eventually(lambda: whole(site), PATIENCE)
-    assert agent_id(site) != agent
+    assert agent_id(site) == agent
     eventually(lambda: len(running(site, "sleeper")) == 1, PATIENCE)

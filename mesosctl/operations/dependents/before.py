@@ -9,6 +9,7 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NamedTuple
 from urllib.parse import urlsplit
@@ -24,7 +25,8 @@ from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.mesos import task_user
+from mesosctl.tasks.mesos import offered, task_user
+from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
@@ -116,6 +118,7 @@ def withdrawals(context: Context, impact: Impact) -> list[Withdrawal]:
     if cluster := impact.applies:
         if impact.includes(CONFIGURE):
             taken += [*_secrets(cluster, selected), *_account(cluster, selected), *_former_agents(context, cluster)]
+            taken += _relabelled_agents(context, cluster)
         if impact.includes(NAMES.stage):
             taken += _names(cluster, selected)
         if impact.includes(INGRESS.stage):
@@ -204,6 +207,45 @@ def _former_agents(context: Context, cluster: Cluster) -> Iterator[Withdrawal]:
     surveyed = (host for host in context.limit.hosts if host.name in context.facts)
     if former := [host for host in surveyed if AGENT in context.facts[host.name].enabled and not host.has(Role.AGENT)]:
         yield _without_agents(cluster, former)
+
+
+def _relabelled_agents(context: Context, cluster: Cluster) -> Iterator[Withdrawal]:
+    changed: dict[str, tuple[Json, Json]] = {}
+    for host in context.limit.hosts:
+        present = context.facts[host.name].mesos.agent if host.name in context.facts else None
+        if present and present.started and host.has(Role.AGENT):
+            before, after = _as_listed(present.flags), _as_listed(agent_flags(cluster, host))
+            if before != after:
+                changed[host.name] = before, after
+    if not changed:
+        return
+
+    from mesosctl.clients.master import agent_from  # most runs ask no API
+    from mesosctl.clients.placement import matches
+
+    agents = [(agent_from(before), agent_from(after)) for before, after in changed.values()]
+
+    def loses_an_agent(dependent: Dependent) -> bool:
+        return any(matches(dependent.definition, old) and not matches(dependent.definition, new) for old, new in agents)
+
+    where = f"{'one or more of ' if len(changed) > 1 else ''}{host_list(list(changed), 60)}"
+    yield Withdrawal(
+        id=LOST_HOST,
+        what=f"running instances will stay, but {where} will no longer match the constraints of these",
+        fix="change these constraints too",
+        concerns=loses_an_agent,
+        is_announced=True,
+        is_certain=False,
+    )
+
+
+def _as_listed(flags: Mapping[str, str]) -> Json:
+    """What constraints see of an agent with these flags, in the form of the master's `/slaves`."""
+    domain = None
+    with suppress(ValueError):  # it is not set, or names a file
+        domain = json.loads(flags.get("domain", ""))
+    attributes = offered.amounts(flags.get("attributes", ""))
+    return {"hostname": flags.get("hostname", ""), "attributes": attributes, "domain": domain}
 
 
 def _without_agents(cluster: Cluster, hosts: Sequence[Host]) -> Withdrawal:

@@ -20,9 +20,15 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "agent-identity",
-        meaning="An agent with tasks would not start with its new attributes, resources, address or port.",
-        advice="Make it a new agent, with the steps in the message: drain it, stop it, remove the link "
-        "`meta/slaves/latest` in its `work_dir`, change and start it, and undrain it.",
+        meaning="[A change of an agent](../inventory.md#change-an-agent) would cost its tasks or volumes, or the host "
+        "is a copy of another agent.",
+        advice="`mesosctl drain HOST`, bootstrap it, and undrain it. Accept this only for a copy.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "agent-resources",
+        meaning="An agent would have less of a resource than is in use or reserved there.",
+        advice="Keep the amount in the message, or free it first: `mesosctl drain HOST`.",
     ),
     declare(
         IdKind.REFUSAL,

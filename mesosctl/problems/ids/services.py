@@ -59,6 +59,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "agent-too-small",
+        meaning="An agent has less of a resource than its tasks and reservations hold, usually because its machine has "
+        "shrunk. It keeps them, and offers no more of that resource.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "set-aside",
         meaning="A server cannot act on a stored item, such as a volume that it cannot create. It keeps the item and "
         "works on without it.",

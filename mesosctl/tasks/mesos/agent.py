@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.set_aside import SetAside
+from mesosctl.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
@@ -18,9 +18,11 @@ from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe, RoleState
 from mesosctl.templates.filters import sh
+from mesosctl.text import printable
 
 TITLE = "Agents"
 NOT_MOUNTED = "disk-not-mounted"
+TOO_SMALL = "agent-too-small"
 DOCKER_STOPPED = "docker-stopped"
 
 # A running unit has the second link, so systemd is rarely asked. An active socket starts the engine on demand.
@@ -97,8 +99,12 @@ def _problems(state: AgentState) -> Iterator[Problem]:
     if state.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
         yield Problem(DOCKER_STOPPED, (), message, "`mesosctl bootstrap` starts it")
+    for item in state.set_aside:
+        if item.kind == RESOURCE:
+            fix = "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or give its apps less"
+            yield Problem(TOO_SMALL, (), printable(f"{item.id}: {item.reason}"), fix, title="the agent has shrunk")
     fix = "remove the cause, and its next task tries again; or delete the volume with `mesosctl app destroy APP`"
-    yield from set_aside.problems(state.set_aside, lambda item: fix)
+    yield from set_aside.problems((item for item in state.set_aside if item.kind != RESOURCE), lambda item: fix)
 
 
 def _registered(state: AgentState) -> bool:

@@ -1,23 +1,29 @@
-"""The settings that an agent compares with its earlier ones when it starts. Changing them can cost tasks.
+"""What becomes of an agent that has run when its flags change.
 
-An agent that has run keeps its id and its tasks in `meta/slaves/latest` of its work_dir. With another name, port,
-domain, or other attributes or resources, it keeps exiting under `reconfiguration_policy=equal`, the default; `additive`
-admits additions (src/slave/compatibility.cpp of Apache Mesos). Otherwise it must become a new agent.
+It keeps its id and its tasks in `meta/slaves/latest` of its work_dir. The bundled agent takes any change, but a new
+port only without tasks. Apache's agent, and one with a `reconfiguration_policy`, keeps exiting if it has another name,
+port, domain, attributes or resources; `additive` admits additions (src/slave/compatibility.cpp of Apache Mesos).
+Otherwise it must become a new agent, which `safety_checks/agents.py` allows only if that loses nothing.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from enum import Enum, auto
+from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
-from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.templates.filters import sh
+from mesosctl.text import some
 
+POLICY = "reconfiguration_policy"
 DETECTED = ("cpus", "mem", "disk", "ports")
 """Resources that an agent detects if they are not set."""
 
@@ -33,46 +39,94 @@ class Changes:
     other: list[str] = field(default_factory=list)
 
 
-def changed(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[tuple[tuple[str, ...], str, str]]:
-    """The agents that would refuse to start with the declared settings: their names, the differences, and what to
-    do."""
-    groups: dict[tuple[str, str], list[str]] = {}
-    for host in cluster.with_role(Role.AGENT):
-        if host.name in facts and (objection := _objection(cluster, host, facts[host.name])):
-            groups.setdefault(objection, []).append(host.name)
-    for (what, fix), names in groups.items():
-        yield tuple(names), what, fix
+class Fate(Enum):
+    STAYS = auto()
+    """It keeps its id and its tasks."""
+    DRAINED = auto()
+    """It keeps its id and its volumes, but running executors would not find it again."""
+    RENEWED = auto()
+    """It becomes a new agent."""
+    SEPARATED = auto()
+    """The host is a copy of another, and becomes a new agent without that one's reservations."""
 
 
-def _objection(cluster: Cluster, host: Host, facts: Facts) -> tuple[str, str] | None:
-    """Why a host's agent would refuse to start, and what to do; None if it would start."""
-    before, flags = facts.mesos.agent, agent_flags(cluster, host, facts)
+class Reconfiguration(NamedTuple):
+    fate: Fate
+    reason: str = ""
+    may_be_additive: bool = False
+    """The policy `additive` may let it stay."""
+
+
+def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> Reconfiguration:
+    """Decide what becomes of a host's agent with these new flags."""
+    before = facts.mesos.agent
     if not before or not before.started or before.flags.get("work_dir") != flags["work_dir"]:
-        return None
+        return Reconfiguration(Fate.STAYS)
     if original := copied_from(cluster, host, before):
-        what = f"it has the state of the agent on {original}, as a copy of that host would"
-        return what, _as_its_own(flags["work_dir"])
-    if before.rejected:
-        return None  # these flags are not its identity, and only a change lets it start again
+        return Reconfiguration(
+            Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
+        )
 
+    takes_any_change = cluster.distribution == "bundled" and POLICY not in flags
+    if before.rejected:  # the flags in place are not its identity, so a change may be what lets it start again
+        if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
+            return Reconfiguration(Fate.STAYS)
+        return Reconfiguration(Fate.RENEWED, "it does not start with its settings")
+    if takes_any_change:
+        reason = _lost_by_executors(host, before.flags, flags)
+        return Reconfiguration(Fate.DRAINED if reason else Fate.STAYS, reason)
+    return _by_policy(before, flags)
+
+
+def _lost_by_executors(host: Host, before: Mapping[str, str], now: Mapping[str, str]) -> str:
+    """The change after which running executors cannot connect to their agent; "" if there is none."""
+    if before.get("port") != now["port"]:
+        return f"port: {before.get('port')} -> {now['port']}"
+    verifies_name = "LIBPROCESS_SSL_CA_FILE" in now and "LIBPROCESS_SSL_VERIFY_IPADD" not in now
+    if verifies_name and before.get("hostname") not in (now["hostname"], host.name, host.address):
+        return f"the name in its certificate: {before.get('hostname')} -> {now['hostname']}"
+    return ""
+
+
+def _by_policy(before: Configured, flags: Mapping[str, str]) -> Reconfiguration:
     changes = compare(before.flags, flags)
     old_role, new_role = before.flags.get("default_role", "*"), flags.get("default_role", "*")
     if before.runtime == "apache" and old_role != new_role:  # the bundled runtime does not use it
         changes.other.append(f"default_role: {old_role} -> {new_role}")
-    is_additive = flags.get("reconfiguration_policy") == "additive"
-    refused = changes.other if is_additive else [*changes.other, *changes.unknown, *changes.more]
+    refused = changes.other if flags.get(POLICY) == "additive" else [*changes.other, *changes.unknown, *changes.more]
     if not refused:
-        return None
+        return Reconfiguration(Fate.STAYS)
+    return Reconfiguration(Fate.RENEWED, "; ".join(refused), may_be_additive=not changes.other)
 
-    fix = _as_new(flags["work_dir"])
-    if not changes.other:
-        fix = (
-            "set reconfiguration_policy: additive in mesos.agent.flags if it only gains resources or "
-            f"attributes; otherwise {fix}"
+
+def renewal(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[str, str]) -> list[Resource]:
+    """Make the agent forget its id, if it must. This comes before the new flags, with which it could start any time."""
+    fate = reconfiguration(cluster, host, facts, flags).fate
+    if fate not in (Fate.RENEWED, Fate.SEPARATED):
+        return []
+    meta = sh(f"{flags['work_dir']}/meta")
+    forget = f"rm -f {meta}/slaves/latest"
+    if fate is Fate.SEPARATED:
+        forget = f"{{ [ ! -e {meta}/resources ] || mv {meta}/resources {meta}/resources.copied.$$; }} && {forget}"
+    return [
+        Command(
+            name="new id of the agent", check=f"[ ! -L {meta}/slaves/latest ]", apply=forget, notify=("mesos-agent",)
         )
-    if facts.mesos.volumes or offered.disk_paths(before.flags.get("resources", "")):
-        fix += ". Copy the data of its persistent volumes first, because a new agent will not have them"
-    return "; ".join(refused), fix
+    ]
+
+
+def holds_volumes(facts: Facts) -> bool:
+    return bool(facts.mesos.volumes or reserved_disks(facts))
+
+
+def reserved_disks(facts: Facts) -> list[str]:
+    """The data disks on which the host's agent has a volume or a reservation."""
+    if (agent := facts.mesos.agent) is None:
+        return []
+    disks, paths = offered.disk_paths(agent.flags.get("resources", "")), facts.mesos.reserved_paths
+    if agent.runtime == "bundled":
+        return [disk for disk in disks if disk in paths]
+    return [disk for disk in disks if any(disk in path for path in paths)]  # protobuf puts bytes around a path
 
 
 def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
@@ -82,22 +136,6 @@ def copied_from(cluster: Cluster, host: Host, agent: Configured) -> str:
         return ""
     others = cluster.with_role(Role.AGENT)
     return next((other.name for other in others if agent_hostname(cluster, other) == hostname), "")
-
-
-def _as_its_own(work_dir: str) -> str:
-    return (
-        "if the addresses in the inventory are mixed up, correct them. If it is a copy, run these, each with --limit "
-        f"HOST: stop-cluster, `mesosctl exec -- rm -r {work_dir}/meta`, bootstrap, start-cluster. The tasks and "
-        "volumes of the original are not affected"
-    )
-
-
-def _as_new(work_dir: str) -> str:
-    return (
-        "turn each into a new agent, one at a time: drain it (mesosctl drain HOST), then, each with "
-        f"--limit HOST, stop-cluster, `mesosctl exec -- rm {work_dir}/meta/slaves/latest`, bootstrap, start-cluster; "
-        "then mesosctl undrain HOST"
-    )
 
 
 def compare(before: Mapping[str, str], now: Mapping[str, str]) -> Changes:
@@ -128,6 +166,19 @@ def _compare_items(kind: str, before: str, now: str, changes: Changes) -> None:
         else:
             group = changes.other
         group.append(f"{kind} {name}: {old or 'none given'} -> {new or 'none given'}")
+
+
+def excess(held: Sequence[str], amount: str) -> str:
+    """What these values of a resource need if `amount` does not cover them: their sum, or the parts outside it."""
+    numbers = [number for number in map(_number, held) if number is not None]
+    if numbers:
+        total = round(sum(numbers), 3)
+        return f"{total:.12g}" if total > (_number(amount) or 0) else ""
+    ranges = _ranges(amount)
+    ports = {port for value in held for begin, end in _ranges(value) for port in range(begin, end + 1)}
+    outside = [str(port) for port in sorted(ports) if not any(low <= port <= high for low, high in ranges)]
+    outside += sorted({item for value in held for item in _set(value)} - _set(amount))
+    return some(outside, "in all") if outside else ""
 
 
 def _less(old: str, new: str) -> bool:

@@ -21,7 +21,7 @@ from mesosctl.settings.references import holds_secret
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
-from mesosctl.tasks.mesos import executor_tls, fault_domain, logins, offered, registry_logins, task_user
+from mesosctl.tasks.mesos import agent_identity, executor_tls, fault_domain, logins, offered, registry_logins, task_user
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.ssh_keys import node_key_path
 from mesosctl.templates import render
@@ -151,12 +151,19 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *_directories(cluster, host),
+        *_renewal(cluster, host, facts),
         *_files(configuration_directory(cluster), _wanted(cluster, host, facts), services_of(host)),
         *logins.resources(cluster, host, facts),
         *task_user.resources(cluster, host),
         mesos_security.executor_key(cluster, host, configuration_directory(cluster), facts),
         *executor_tls.files(cluster, host, configuration_directory(cluster)),
     ]
+
+
+def _renewal(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    if not (host.has(Role.AGENT) and facts.mesos.agent):
+        return []
+    return agent_identity.renewal(cluster, host, facts, agent_flags(cluster, host, facts))
 
 
 def _directories(cluster: Cluster, host: Host) -> Iterable[Directory]:
@@ -226,7 +233,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         **fault_domain.agent_flags(cluster, host),
         **browser_flags(cluster),
     }
-    if agent.disks or host.zone or host.region:
+    if cluster.distribution != "bundled" and (agent.disks or host.zone or host.region):
         flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
     if is_address(host.address):
         flags["ip"] = host.address

@@ -29,7 +29,7 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
         return facts.disks[path].size if facts and path in facts.disks else 0
 
     def at_least_present(name: str, megabytes: int) -> int:
-        """The size of ZFS and Btrfs varies, and an agent that offers less than before does not start."""
+        """The size of ZFS and Btrfs varies, and an agent should not restart for that."""
         return max(megabytes, int(float(present.get(name, 0))))
 
     resources = dict(agent.resources)
@@ -46,7 +46,7 @@ def flag(agent: MesosAgent, facts: Facts | None) -> str:
 def amounts(text: str) -> dict[str, str]:
     """The value of each name in a flag of either form. A data disk has a name such as `disk (mount /mnt/db)`."""
     try:
-        return dict(map(_amount, json.loads(text)))
+        return dict(map(named_amount, json.loads(text)))
     except (ValueError, LookupError, TypeError, AttributeError):
         pairs = (part.partition(":") for part in text.split(";") if part.strip())
         return {name.strip(): "".join(value.split()) for name, _, value in pairs}
@@ -54,7 +54,13 @@ def amounts(text: str) -> dict[str, str]:
 
 def disk_paths(text: str) -> list[str]:
     """The data disks in a flag."""
-    return [match[1] for match in map(_DISK.fullmatch, amounts(text)) if match]
+    return list(filter(None, map(disk_path, amounts(text))))
+
+
+def disk_path(name: str) -> str:
+    """The path in one of the names of `amounts`; "" unless it is a data disk."""
+    match = _DISK.fullmatch(name)
+    return match[1] if match else ""
 
 
 def _offered_part(total: int) -> int:
@@ -78,8 +84,8 @@ def _entry(name_and_role: str, value: str) -> dict[str, Any]:
     return entry | {"type": "SCALAR", "scalar": {"value": float(value) if "." in value else int(value)}}
 
 
-def _amount(entry: Mapping[str, Any]) -> tuple[str, str]:
-    """The reverse of `_entry`."""
+def named_amount(entry: Mapping[str, Any]) -> tuple[str, str]:
+    """The name and the value of a `Resource` of Mesos, as `amounts` has them."""
     name = entry["name"] if entry.get("role", "*") == "*" else f"{entry['name']}({entry['role']})"
     if source := entry.get("disk", {}).get("source"):
         kind = source["type"].lower()

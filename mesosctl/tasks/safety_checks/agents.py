@@ -12,13 +12,15 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.problems import Problem
-from mesosctl.tasks.mesos import agent_identity, tarball
+from mesosctl.problems import Problem, merged
+from mesosctl.tasks.mesos import agent_identity, offered, tarball
+from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
 from mesosctl.text import plural, some
 
+IDENTITY = "agent-identity"
 DRAIN = (
     "drain one agent at a time (mesosctl drain HOST moves its tasks to the others), and bootstrap it alone with "
     "--limit HOST while it is empty; then mesosctl undrain HOST"
@@ -47,18 +49,63 @@ class AgentChange(NamedTuple):
 REMOVED = AgentChange(
     "agent-removed",
     "the host would lose the role agent, and its agent would stop",
-    "move its tasks to other agents first (mesosctl drain HOST), or keep the role",
+    "put the role back, move its tasks to other agents (mesosctl drain HOST), and only then remove the role",
 )
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    for hosts, what, fix in agent_identity.changed(cluster, facts):
-        yield Problem("agent-identity", hosts, f"an existing agent would not start with this change: {what}", fix)
+    agents = (host for host in cluster.with_role(Role.AGENT) if host.name in facts)
+    yield from merged(problem for host in agents for problem in _identity(cluster, host, facts[host.name]))
     yield from _frameworks(cluster, facts)
     for change, names in _hosts_by_change(cluster, facts).items():
         if losses := _losses(change, [facts[name].mesos for name in names]):
             what = ". ".join((change.what, *losses))
             yield Problem(change.id, tuple(names), what, change.fix, may_be_accepted=True)
+
+
+def _identity(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
+    if facts.mesos.agent is None:
+        return
+    flags, hosts = agent_flags(cluster, host, facts), (host.name,)
+    change = agent_identity.reconfiguration(cluster, host, facts, flags)
+    if change.fate is Fate.SEPARATED:
+        fix = (
+            "if the addresses in the inventory are mixed up, correct them. If it is a copy, accept this, and it will "
+            "become a new agent. The tasks and volumes of the original are not affected"
+        )
+        yield Problem(IDENTITY, hosts, change.reason, fix, may_be_accepted=True)
+    elif dropped := _dropped_disks(facts, flags):
+        text = f"the agent would lose {', '.join(dropped)}, where it has persistent volumes"
+        fix = "keep that disk and its type, or first destroy the apps that `mesosctl volume list` shows on it"
+        yield Problem(IDENTITY, hosts, text, fix)
+    elif change.fate is Fate.RENEWED and agent_identity.holds_volumes(facts):
+        text = f"this change needs a new agent, which would not have its persistent volumes: {change.reason}"
+        fix = "undo the change, or save the volumes that `mesosctl volume list` shows there and destroy their apps"
+        yield Problem(IDENTITY, hosts, text, _with_policy(cluster, change, fix))
+    elif change.fate is not Fate.STAYS and facts.mesos.tasks:
+        yield not_drained(cluster, host, change)
+
+
+def _dropped_disks(facts: Facts, flags: Mapping[str, str]) -> list[str]:
+    """The data disks that are in use, and that these flags lack or have with another type."""
+    assert facts.mesos.agent is not None
+    before, now = (offered.amounts(given.get("resources", "")) for given in (facts.mesos.agent.flags, flags))
+    gone = {offered.disk_path(name) for name in before.keys() - now.keys()}
+    return [disk for disk in agent_identity.reserved_disks(facts) if disk in gone]
+
+
+def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Problem:
+    text = f"the agent is not drained, and its tasks would not survive this change: {change.reason}"
+    return Problem(IDENTITY, (host.name,), text, _with_policy(cluster, change, DRAIN))
+
+
+def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
+    """The advice, after the `reconfiguration_policy` that would make it unnecessary, if there is one."""
+    if change.fate is Fate.RENEWED and cluster.distribution == "bundled":
+        return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
+    if change.may_be_additive:
+        return f"set reconfiguration_policy: additive in mesos.agent.flags if it only gains something; otherwise {fix}"
+    return fix
 
 
 def _hosts_by_change(cluster: Cluster, facts: Mapping[str, Facts]) -> dict[AgentChange, list[str]]:

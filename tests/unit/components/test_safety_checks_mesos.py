@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from mesosctl.clients.master import agent_from
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
@@ -33,9 +34,11 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.distribution import MesosPackages, MesosTarball
+from mesosctl.operations.agent_changes import change_of, objections
 from mesosctl.operations.restore import check_login
 from mesosctl.problems import Problem
 from mesosctl.tasks import safety_checks
+from mesosctl.tasks.mesos.agent_identity import renewal
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 
 NEW = assumed("debian")
@@ -342,7 +345,13 @@ def test_changes_that_prevent_an_agent_from_starting(
         agent = MesosAgent(**declared, flags={"reconfiguration_policy": policy})  # type: ignore[arg-type]
         made = replace(old, mesos=Mesos(agent=agent))
         was = Configured(runtime="bundled", started=True, flags={**agent_flags(old, AGENT), **before})
-        assert ids(made, {"a1": has(agent=was)}) == ([] if allowed else ["agent-identity"])
+        assert ids(made, {"a1": has(agent=was, tasks=TASKS)}) == ([] if allowed else ["agent-identity"])
+        assert ids(made, {"a1": has(agent=was, volume_paths=("/v",))}) == ([] if allowed else ["agent-identity"])
+        assert not ids(made, {"a1": has(agent=was)}), "an empty one becomes a new agent"
+        assert bool(renewal(made, AGENT, has(agent=was), agent_flags(made, AGENT))) != allowed
+        unset = replace(old, mesos=Mesos(agent=replace(agent, flags={})))
+        assert ids(unset, {"a1": has(agent=was, tasks=TASKS)}) == (["agent-identity"] if "port" in before else [])
+        assert not renewal(unset, AGENT, has(agent=was), agent_flags(unset, AGENT))
         assert not ids(made, {"a1": has(agent=replace(was, started=False))}), (
             "one that never ran takes what it is given"
         )
@@ -477,9 +486,9 @@ def _tarball(folder: Path, program: str) -> MesosTarball:
 @pytest.mark.parametrize(("rejected", "expected"), [(False, ["agent-identity"]), (True, [])])
 def test_flags_that_an_agent_rejects_can_be_undone(rejected: bool, expected: list[str]) -> None:
     made = cluster(host("m1", Role.MASTER), host("a2", Role.AGENT))
-    flags = {**agent_flags(made, made.host("a2")), "attributes": "rack:b"}
+    flags = {**agent_flags(made, made.host("a2")), "port": "6051"}
     agent = Configured(runtime="bundled", started=True, flags=flags, rejected=rejected)
-    assert ids(made, {"a2": in_place(made, "a2", agent=agent)}) == expected
+    assert ids(made, {"a2": in_place(made, "a2", agent=agent, tasks=TASKS)}) == expected
 
 
 def test_a_restore_that_cannot_finish_stops_no_service() -> None:
@@ -489,3 +498,31 @@ def test_a_restore_that_cannot_finish_stops_no_service() -> None:
     other = has(master=Configured(started=True, zookeeper=SERVERS, login="another"))
     with pytest.raises(MesosctlError, match="different credentials"):
         check_login(made, {**servers, "m1": other})
+
+
+@pytest.mark.parametrize(
+    ("resources", "text"),
+    [
+        ({"mem": "600"}, None),
+        ({"mem": "599"}, "mem would be reduced to 599, but tasks and reservations there hold 600"),
+        ({"mem(db)": "900"}, "mem would be reduced to nothing, but tasks and reservations there hold 600"),
+        ({"ports": "[1-7]"}, "ports would be reduced to [1-7], but tasks and reservations there hold 8"),
+    ],
+)
+def test_only_a_reduction_below_what_is_held_is_refused(resources: dict[str, str], text: str | None) -> None:
+    reserved = {"name": "mem", "scalar": {"value": 500}, "reservations": [{"type": "DYNAMIC", "role": "db"}]}
+    used = [{"name": "mem", "scalar": {"value": 100}}, {"name": "ports", "ranges": {"range": [{"begin": 7, "end": 8}]}}]
+    view = {"hostname": "a1", "reserved_resources_full": {"db": [reserved]}, "used_resources_full": [reserved, *used]}
+    made = cluster(AGENT, mesos=Mesos(agent=MesosAgent(resources=resources)))
+    change = change_of(made, AGENT, in_place(cluster(AGENT), "a1"))
+    assert change
+    assert [problem.text for problem in objections(made, change, [agent_from(view)])] == ([text] if text else [])
+
+
+@pytest.mark.parametrize(("drained", "refused"), [(False, ["agent-identity"]), (True, [])])
+def test_an_empty_agent_must_also_be_drained_for_a_new_port(drained: bool, refused: list[str]) -> None:
+    made = cluster(AGENT, mesos=Mesos(agent=MesosAgent(port=6051)))
+    change = change_of(made, AGENT, in_place(cluster(AGENT), "a1"))
+    assert change
+    listed = agent_from({"hostname": "a1", "deactivated": drained})
+    assert [problem.id for problem in objections(made, change, [listed])] == refused

@@ -16,9 +16,8 @@ from mesosctl.inventory.load import load_inventory, read
 from mesosctl.runtime.flags.kinds import DOMAIN
 from mesosctl.runtime.resources import Resources
 from mesosctl.tasks.docker import registries
-from mesosctl.tasks.mesos import agent_identity
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
-from mesosctl.tasks.safety_checks import disks
+from mesosctl.tasks.safety_checks import agents, disks
 
 HOSTS = {"masters": ["m1"], "agents": ["a1", "a2=192.0.2.22"], "secure": False}
 MOUNT = {"path": "/mnt/db", "type": "mount"}
@@ -96,14 +95,16 @@ def test_the_runtime_reads_the_disks_beside_the_other_resources(inventory):
     assert Resources.parse(flag) == others + disk
 
 
-def test_a_running_agent_may_gain_a_disk_and_a_zone_but_not_lose_them(inventory):
+def test_a_running_agent_may_gain_and_lose_a_zone_and_a_disk_without_volumes(inventory):
     plain = load_inventory(inventory({"a1": {"resources": {"cpus": 2}}}))
     grown = load_inventory(inventory({"a1": {"resources": {"cpus": 2}, "disks": [MOUNT], "zone": "a"}}))
     before, after = (agent_flags(each, each.host("a1"), facts_with(size=1000)) for each in (plain, grown))
-    assert not list(agent_identity.changed(grown, {"a1": facts_with(before, size=1000)}))
-    ((_, what, fix),) = agent_identity.changed(plain, {"a1": facts_with(after, size=1000)})
-    assert "disk (mount /mnt/db): 1000 -> none given" in what
-    assert "Copy the data" in fix
+    assert not list(agents.refusals(grown, {"a1": facts_with(before, size=1000)}))
+    unused = facts_with(after, size=1000)
+    assert not list(agents.refusals(plain, {"a1": unused}))
+    in_use = replace(unused, mesos=replace(unused.mesos, reserved_paths=("/mnt/db",)))
+    (refusal,) = agents.refusals(plain, {"a1": in_use})
+    assert refusal.text == "the agent would lose /mnt/db, where it has persistent volumes"
     assert agent_flags(grown, grown.host("a1"), facts_with(after, size=990)) == after, "ZFS shrinks as its pool fills"
 
 

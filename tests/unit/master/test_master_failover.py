@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.runtime import agent_protocol
+from mesosctl.runtime import agent_news, agent_protocol
 from mesosctl.runtime.master.views.overview import state_view
 from mesosctl.runtime.protocol.basics import AgentID, ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
@@ -214,3 +214,13 @@ def test_scheduler_and_agent_come_back_together(cluster: Cluster) -> None:
     assert [each.uuid for each in cluster.messages(agent_protocol.Acknowledge, "a2")] == [uuid]
     framework = cluster.master.state.frameworks[FRAMEWORK]
     assert (list(framework.tasks), [each.id for each in framework.completed]) == ([], ["t"])
+
+
+def test_only_the_master_describes_agents_and_only_to_those_who_ask(cluster: Cluster) -> None:
+    cluster.register("a2", AGENT, port=6051)
+    assert not cluster.take("s2", "MESSAGE")
+    cluster.subscribe("s3", labels={"labels": [msgspec.to_builtins(agent_news.LABEL)]})
+    cluster.register("a3", AGENT, port=7051)
+    cluster.send("a3", agent_protocol.ExecutorMessage(FrameworkID(FRAMEWORK), agent_news.EXECUTOR_ID, b"{}"))
+    news = [agent_news.read(event.message.data) for event in cluster.take("s3", "MESSAGE") if event.message]
+    assert [info and info.port for info in news] == [6051, 7051]
