@@ -15,7 +15,7 @@ from mesosctl.marathon_model.volume_names import volume_paths
 VolumeSizes = Mapping[str, int]
 """The volumes that exist, by name, each with its largest size among the instances."""
 
-_COPY = "copy the data to a new app with mesosctl volume export and mesosctl volume import"
+_COPY = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
 
 
 def persistent_volumes(spec: RunSpec) -> tuple[tuple[str, PersistentVolume], ...]:

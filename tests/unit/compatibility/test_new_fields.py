@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from pathlib import Path
 
+from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.operations.dependents.listing import Listing
-from mesosctl.operations.upgrade.new_fields import casualties
+from mesosctl.operations.upgrade.new_fields import casualties, unfinished_changes
 from mesosctl.operations.upgrade.steps import FEATURES
 from tests.unit.compatibility.test_stored_names import outline
 
@@ -31,3 +32,9 @@ def test_every_new_field_has_a_user_here() -> None:
 
 def test_a_rollback_names_who_uses_a_new_field() -> None:
     assert [field for field, user in USERS.items() if not casualties(user, lacks=FEATURES, keeps_names=True)] == []
+
+
+def test_a_rollback_names_who_is_still_growing() -> None:
+    residents = [Resident(id=app, app=app, incarnation=1, stopped=False, resizing=app == "/a") for app in ("/a", "/b")]
+    assert [group.ids for group in unfinished_changes(residents, lacks={"resizing"})] == [["/a"]]
+    assert not list(unfinished_changes(residents, lacks={"moves"}))

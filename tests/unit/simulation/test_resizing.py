@@ -275,6 +275,7 @@ def test_it_returns_to_its_old_size_if_the_master_refuses_to_grow_it(monkeypatch
         trial.cluster.submit("app", database({"data": 128}))
         trial.until(lambda: trial.message() == "the master does not carry out GROW_VOLUME on h1")
         trial.until(lambda: trial.cluster.marathon.diagnoses()[0].deploying.stuck)
+        assert trial.operations[_Type.GROW_VOLUME] < 10  # one for each allocation, and no busy loop
         trial.cancel()
         trial.until(lambda: trial.reserved() == RESERVED_SMALL and trial.running())
 

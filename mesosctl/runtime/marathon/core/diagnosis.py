@@ -249,7 +249,8 @@ class Diagnoser:
         lost = [instance for instance in active if instance.condition is Condition.UNREACHABLE]
         declined, idle = self._launcher.declined(app.id), self._launcher.seconds_ready(app.id)
         refusal = self._refusal_to_launch(queued) if queued else None
-        is_merely_starting = idle is None or (connected and not declined and idle < OFFER_SECONDS)
+        expects_offer = not declined or all(map(self._launcher.resizer.is_growing, queued))
+        is_merely_starting = idle is None or (connected and expects_offer and idle < OFFER_SECONDS)
         if is_merely_starting and not refusal:
             queued = []
         if not queued and not lost:

@@ -121,6 +121,10 @@ class Resizer:
         resize = self._resizes.get(instance.id)
         return resize is not None and resize.stage is _Stage.LACKING
 
+    def is_growing(self, instance: Instance) -> bool:
+        """Whether an operation on the instance's reservation has been sent, and its result is awaited."""
+        return self.is_lacking(instance) and self._resizes[instance.id].operation is not None
+
     def is_unfinished(self, instance: Instance) -> bool:
         """Whether the instance's next start needs a Marathon that can resize."""
         sizes = {volume.path: volume.size for volume in recorded_volumes(instance)}
