@@ -16,7 +16,7 @@ import pytest
 from mesosctl.errors import ExitCode
 from tests.integration.marathon import WAIT_SECONDS, alone, site
 from tests.integration.programs import Programs
-from tests.integration.secured_marathon import secured_marathon
+from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
 from tests.integration.test_cli_app import NOWHERE, Cli, sleeper
 from tests.integration.test_marathon_residency import DATABASE, FLAGS, reserved, seen
 from tests.integration.test_security import SECRET
@@ -121,12 +121,30 @@ def test_a_release_that_cannot_be_placed_or_stays_unhealthy_fails_early(cli: Cli
         assert "/stuck cannot be placed: the constraint hostname:LIKE:no-such-host matches 0 of 1 agent" in told
     assert "/stuck is destroyed" in cli("destroy", "stuck", "-y")
 
-    check = {"protocol": "TCP", "intervalSeconds": 1, "timeoutSeconds": 1}
+    check = {
+        "protocol": "TCP",
+        "intervalSeconds": 1,
+        "timeoutSeconds": 1,
+        "gracePeriodSeconds": 2,
+        "maxConsecutiveFailures": 0,
+    }
     sick = sleeper("sick", cmd="echo not listening >&2; sleep 1000", healthChecks=[check])
     told = cli("apply", "-", "--patience", "2", given=sick, code=ExitCode.FAILED)
     assert "/sick is not healthy after " in told
     assert "  | not listening\n" in told
     assert ids(cli) == []
+
+
+def test_a_port_that_was_open_must_stay_open_unless_it_is_removed(cli: Cli) -> None:
+    worker = {"id": "web", "cmd": "sleep 1000", "cpus": 0.01, "mem": 32}
+    server = worker | {"cmd": f"exec {sys.executable} -m http.server $PORT0"}
+    server["healthChecks"] = [{"path": "/", "intervalSeconds": 1}]
+    cli("apply", "-", *FAST, given=server)
+    told = cli("apply", "-", *FAST, "--patience", "1", given=worker, code=ExitCode.FAILED)
+    assert "/web is not served: the port /portDefinitions(0) refuses connections" in told
+    assert "/web is rolled back: 1 of 1 running, 1 healthy" in told
+    cli("apply", "-", *FAST, given=worker | {"portDefinitions": []})
+    assert cli("apply", "-", given=worker | {"id": "new"}).count("\n  ") == 0, "no address at which nothing listens"
 
 
 def test_a_release_is_rolled_back_by_the_next_leader_and_survives_ctrl_c(cli: Cli) -> None:
@@ -199,6 +217,15 @@ def test_the_life_of_a_pod(cli: Cli) -> None:
     assert "/jobs is destroyed" in cli("destroy", "jobs", "-y")
 
 
+def ci_variables(marathon: SecuredMarathon) -> dict[str, str]:
+    return os.environ | {
+        "MESOSCTL_MARATHON": marathon.url,
+        "MESOSCTL_CA_FILE": marathon.programs.variables["LIBPROCESS_SSL_CA_FILE"],
+        "MESOSCTL_USER": "ci",
+        "MESOSCTL_PASSWORD": f"{SECRET}ci",
+    }
+
+
 def test_a_ci_job_deploys_and_rolls_back_within_its_group(tmp_path: Path) -> None:
     def job(*arguments: str, given: object = None) -> tuple[int, str]:
         command = [sys.executable, "-m", "mesosctl", "app", *arguments]
@@ -206,12 +233,7 @@ def test_a_ci_job_deploys_and_rolls_back_within_its_group(tmp_path: Path) -> Non
         return done.returncode, done.stdout + done.stderr
 
     with secured_marathon(tmp_path) as marathon:
-        environment = os.environ | {
-            "MESOSCTL_MARATHON": marathon.url,
-            "MESOSCTL_CA_FILE": marathon.programs.variables["LIBPROCESS_SSL_CA_FILE"],
-            "MESOSCTL_USER": "ci",
-            "MESOSCTL_PASSWORD": f"{SECRET}ci",
-        }
+        environment = ci_variables(marathon)
         web = sleeper("/store/web", user="nobody", env={"TOKEN": "1"})
         code, told = job("apply", "-", *FAST, given=web)
         assert code == ExitCode.OK, told
@@ -224,3 +246,25 @@ def test_a_ci_job_deploys_and_rolls_back_within_its_group(tmp_path: Path) -> Non
         code, told = job("apply", "-", given=[web | {"mem": 20}, pod("/other", user="nobody")])
         assert (code, "/other is not in /store" in told) == (ExitCode.FAILED, True), told
         assert [app["mem"] for app in marathon.get("/v2/apps").json["apps"]] == [web["mem"]]
+
+
+def test_a_secret_is_rolled_back_only_if_it_alone_has_failed(tmp_path: Path) -> None:
+    def typed(line: str, given: str = "", code: int = ExitCode.OK) -> str:
+        command = [sys.executable, "-m", "mesosctl", *line.split()]
+        done = subprocess.run(command, input=given, capture_output=True, text=True, env=ci_variables(marathon))
+        assert done.returncode == code, done.stdout + done.stderr
+        return " ".join((done.stdout + done.stderr).split())
+
+    secret = {"env": {"PW": {"secret": "pw"}}, "secrets": {"pw": {"source": "store/pw"}}}
+    web = sleeper("/store/web", user="nobody", cmd='test "$PW" = old && sleep 1000', **secret)
+    with secured_marathon(tmp_path) as marathon:
+        typed("secret set store/pw", "old")
+        typed("app apply - --stable 0", json.dumps(web))
+        typed("secret set store/pw", "new")
+        told = typed("app apply - --patience 1", json.dumps(web | {"constraints": NOWHERE}), ExitCode.FAILED)
+        assert "the secret store/pw keeps its new value" in told
+        assert "/store/web (old value)" in typed("secret list")
+
+        assert "the secret store/pw is rolled back" in typed("app restart /store/web", code=ExitCode.FAILED)
+        assert "(rolled back)" in typed("secret list")
+        assert "store/pw was rolled back" in typed("app apply - --stable 0", json.dumps(web | {"mem": 40}))

@@ -107,6 +107,9 @@ def test_tasks_get_their_secrets_and_nothing_shows_them(marathon: SecuredMaratho
     for _ in ("first", "repeated"):
         answer = marathon.request("PUT", "/v2/secrets/store/password", undo)
         assert (answer.status, answer.json["outdated"]) == (200, [])
+    assert b"secret-rolled-back" in marathon.get("/v2/overview?id=/store/web").body
+    assert put(marathon, "store/password", PASSWORD) == 200
+    assert not listed(marathon)["store/password"]["rolledBack"], "setting it confirms the value"
     assert put(marathon, "store/password", b"later") == 200
     assert marathon.request("PUT", "/v2/secrets/store/password", undo).status == 409
     assert marathon.request("DELETE", "/v2/secrets/store/password").status == 409

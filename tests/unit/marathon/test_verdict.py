@@ -111,6 +111,8 @@ async def judged(api: Api, login: str, change: Change) -> Verdict:
         (web(env={"DB": "redis://:${PASSWORD}@db"}), "unknown-reference", "/env(DB)", "PASSWORD is not substituted"),
         (web({"docker": {"image": "web:${TAG}"}}), "unknown-reference", "/container/docker/image", "envsubst"),
         (web({"docker": {"image": "web:{{ .tag }}"}}), "unknown-reference", "/container/docker/image", "{{ .tag }}"),
+        (web({"docker": {"image": "web:"}}), "unknown-reference", "/container/docker/image", "variable is empty"),
+        (web(healthChecks=[{"path": "/", "port": 80}]), "unknown-reference", "/healthChecks(0)/port", "portIndex: 0"),
         (web(dependencies=["databse"]), "unknown-reference", "/dependencies", "/shop/database"),
     ],
 )
@@ -460,3 +462,10 @@ def test_a_weight_that_takes_the_path_of_another_app_is_a_mistake(labels: dict[s
     told = "is higher than that of /shop/admin, whose requests for web.example.com/admin/users would go to this app"
     assert not verdict.refusals
     assert [mistake.message for mistake in verdict.mistakes] == ([told] if is_hidden else [])
+
+
+@pytest.mark.parametrize(("name", "is_warned"), [("a.example", False), ("b.a.example", True), ("192.0.2.1", False)])
+def test_a_host_name_without_a_certificate_gets_a_warning(name: str, is_warned: bool) -> None:
+    services = ClusterServices(IngressFacts(has_https=True, certified=("*.example",)))
+    warnings = previewed(labelled(HAPROXY_0_VHOST=name), services=services).warnings
+    assert any("no certificate" in warning.message for warning in warnings) is is_warned

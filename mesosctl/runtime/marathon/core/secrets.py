@@ -40,7 +40,7 @@ class SealedSecret(msgspec.Struct, frozen=True):
     previous: SealedSecret | None = msgspec.field(name="previous", default=None)
     """The value that a rollback returns to. It has no previous value itself."""
     is_rollback: bool = msgspec.field(name="is_rollback", default=False)
-    """Whether it was the previous value before it became the current one again."""
+    """Whether a rollback has made it the current value, and nobody has set it since."""
 
     def was_current(self, at: float) -> bool:
         return any(start <= at < end for start, end in self.periods)
@@ -121,13 +121,13 @@ class SecretStore:
         if current is None:
             return self.seal(name, value, now, by)
         if self._holds(name, current, value):
-            return current
+            return replace(current, is_rollback=False)
         now = max(now, current.changed + _TICK)
         ended = replace(current, periods=(*current.periods, (current.changed, now)), previous=None)
         sealed, previous = self.seal(name, value, now, by), current.previous
         if previous and self._holds(name, previous, value):
             periods = _pruned(previous, launches).periods
-            return replace(sealed, periods=periods, previous=_pruned(ended, launches), is_rollback=True)
+            return replace(sealed, periods=periods, previous=_pruned(ended, launches))
         users = users_of(current, launches)
         if previous and users.on_previous and not users.up_to_date:
             # No app has moved to the value that is replaced, so the one before it is the last that is known to work.
