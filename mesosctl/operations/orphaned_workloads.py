@@ -22,7 +22,6 @@ from mesosctl.operations.context import Context
 from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.recovery_steps import run_steps
 from mesosctl.problems import Problem
-from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
 from mesosctl.tasks.marathon.configuration import marathon_flags
 from mesosctl.tasks.marathon.service import framework
@@ -76,12 +75,13 @@ class Losses:
                 "agent is back"
             )
 
-    def objection(self, accepted: Accepted) -> str:
-        """The part of a refusal that is about volumes; "" if none is at stake, or the operator has accepted it."""
-        lines = list(self.volume_lines())
-        if not lines or accepted.covers(Problem(LOST_VOLUMES, (), "; ".join(lines), may_be_accepted=True)):
-            return ""
-        return "\n".join([*(f"  - {line}" for line in lines), f"    to do it anyway: --accept {LOST_VOLUMES}"])
+    def refusals(self, reason: str) -> Iterator[Problem]:
+        """The refusal to release volumes, if any is at stake. `reason` says why the state lacks them."""
+        if lines := list(self.volume_lines()):
+            hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
+            apps = tuple(sorted({volume.app for volume in self.volumes}))
+            text = "\n    ".join([f"{reason}:", *lines])
+            yield Problem(LOST_VOLUMES, hosts, text, COPY_FIRST, apps=apps, may_be_accepted=True)
 
 
 def ask(context: Context) -> Workloads:

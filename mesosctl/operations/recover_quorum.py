@@ -29,7 +29,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.orphaned_workloads import Losses
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, stop
-from mesosctl.operations.refusals import refuse
+from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource, Service
 from mesosctl.tasks import components, lost_hosts
@@ -72,13 +72,12 @@ class Rebuild(Plan):
         return f"before-recovery-{self.survivors[self.newest].zxid:x}"
 
 
-class RebuildRefusal(RefusedError):
+class RebuildRefusal(SafetyRefusal):
     """The recovery would release the volumes that its `plan` lists."""
 
-    def __init__(self, plan: Rebuild, objection: str) -> None:
+    def __init__(self, plan: Rebuild, refusals: Sequence[Problem]) -> None:
         self.plan = plan
-        head = f"refused, nothing was changed. The data of {plan.newest} may lack the last changes:"
-        super().__init__(f"{head}\n{objection}", fix=orphaned_workloads.COPY_FIRST)
+        super().__init__(refusals, "recover quorum")
 
 
 class RecoverQuorum(Operation[Rebuild, Outcome]):
@@ -138,8 +137,9 @@ class RecoverQuorum(Operation[Rebuild, Outcome]):
         )
 
     def check(self, plan: Rebuild, context: Context) -> None:
-        if objection := plan.losses.objection(context.accepted):
-            raise RebuildRefusal(plan, objection)
+        losses = plan.losses.refusals(f"the data of {plan.newest} may lack the last changes")
+        if refused := [loss for loss in losses if not context.accepted.covers(loss)]:
+            raise RebuildRefusal(plan, refused)
 
     def apply(self, plan: Rebuild, context: Context) -> Outcome:
         after = context.with_inventory(plan.inventory).accepting(*OVERRIDDEN)

@@ -12,10 +12,10 @@ from mesosctl.problems.accepted import Accepted
 class SafetyRefusal(RefusedError):
     """Safety checks have failed. `command` is the one whose `--accept` overrides them."""
 
-    def __init__(self, refusals: Sequence[Problem], command: str) -> None:
+    def __init__(self, refusals: Sequence[Problem], command: str, result: str = "nothing was changed") -> None:
         self.refusals = refusals
         self._command = command
-        super().__init__(self.text("refused, nothing was changed"))
+        super().__init__(self.text(f"refused, {result}"))
 
     def text(self, headline: str) -> str:
         return "\n".join([f"{headline} (`mesosctl explain ID` has the details):", *map(self._lines, self.refusals)])
@@ -23,7 +23,8 @@ class SafetyRefusal(RefusedError):
     def _lines(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
         if refusal.may_be_accepted and self._command:
-            lines.append(f"    to do it anyway: mesosctl {self._command} --accept {refusal.id}")
+            # Not a line to copy: it would lack the arguments, and without --limit it would accept more.
+            lines.append(f"    to do it anyway, add --accept {refusal.id} to `mesosctl {self._command}`")
         return "\n".join(lines)
 
 

@@ -25,6 +25,7 @@ from mesosctl.operations.drain import drained_hosts
 from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks.safety_checks import zookeeper_state
@@ -70,12 +71,12 @@ class Restored(Outcome):
     filled: Sequence[SavedVolume] = ()
 
 
-class RestoreRefusal(RefusedError):
+class RestoreRefusal(SafetyRefusal):
     """The restore would lose what its `plan` lists."""
 
-    def __init__(self, plan: RestorePlan, what: str, *, fix: str) -> None:
+    def __init__(self, plan: RestorePlan, refusals: Sequence[Problem], result: str) -> None:
         self.plan = plan
-        super().__init__(what, fix=fix)
+        super().__init__(refusals, "restore", result)
 
 
 @dataclass
@@ -273,17 +274,16 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
 
     A restore that resumes has already replaced apps and settings, but no volume is released before it ends.
     """
-    reasons = []
-    for id, names in () if plan.resumed else ((LOST_APPS, plan.lost.apps), (LOST_SETTINGS, plan.lost.settings)):
-        loss = Problem(id, (), f"these will be lost: {some(names, 'in all')}", may_be_accepted=True)
-        if names and not accepted.covers(loss):
-            reasons.append(f"  - {some(names, 'in all')}\n    to do it anyway: --accept {id}")
-    fixes = []
-    if reasons and not plan.starts_zookeeper:
-        fixes.append("`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now")
-    if volumes := plan.losses.objection(accepted):
-        reasons.append(volumes)
-        fixes.append(orphaned_workloads.COPY_FIRST)
-    if reasons:
-        head = f"refused, {result}. These would be lost, as the backup of {made} lacks them or has other versions:"
-        raise RestoreRefusal(plan, "\n".join([head, *reasons]), fix="\n  ".join(fixes) or "run them again afterwards")
+    save = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
+    fix = "set them up again afterwards" if plan.starts_zookeeper else save
+    lost = f"these would be lost, as the backup of {made} lacks them or has other versions"
+    losses = []
+    if plan.lost.apps and not plan.resumed:
+        text = f"{lost}: {some(plan.lost.apps, 'in all')}"
+        losses.append(Problem(LOST_APPS, (), text, fix, apps=tuple(plan.lost.apps), may_be_accepted=True))
+    if plan.lost.settings and not plan.resumed:
+        text = f"{lost}: {some(plan.lost.settings, 'in all')}"
+        losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
+    losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
+    if refused := [loss for loss in losses if not accepted.covers(loss)]:
+        raise RestoreRefusal(plan, refused, result)

@@ -157,7 +157,7 @@ def test_a_successor_of_another_cluster_is_refused_in_the_dry_run(mesosctl, host
 
 def test_reset_takes_consent(mesosctl, hosts):  # noqa: F811
     hosts["a1"].facts = set_up(inventory("8", "9"))["192.0.2.9"]
-    assert "mesosctl reset --accept other-cluster" in mesosctl("reset --yes-really demo", 4).err
+    assert "add --accept other-cluster to `mesosctl reset`" in mesosctl("reset --yes-really demo", 4).err
     mesosctl("reset --yes-really demo --accept other-cluster")
     assert "a1" in hosts.written
 

@@ -131,7 +131,8 @@ def test_what_would_be_lost_is_named() -> None:
 def test_each_loss_has_to_be_accepted() -> None:
     lost = trees.Lost(("/new", "/web"), ("quota of dev",))
     with pytest.raises(
-        RefusedError, match=r"/new, /web\n.*--accept lost-apps\n.*quota of dev\n.*--accept lost-settings"
+        RefusedError,
+        match=r"/new, /web .*\n.*\n.*--accept lost-apps .*\n.*quota of dev .*\n.*\n.*--accept lost-settings",
     ):
         check_lost(RestorePlan(resumed=False, others=[], lost=lost, empty_volumes=[]), Accepted(), "yesterday")
     with pytest.raises(RefusedError, match="quota of dev"):

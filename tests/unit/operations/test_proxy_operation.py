@@ -43,7 +43,7 @@ def proxy(cli, hosts, monkeypatch):  # noqa: F811
 
 def test_a_refused_login_is_tried_once_and_written_only_if_accepted(cli, hosts, proxy):  # noqa: F811
     proxy.answer = "407 Basic"
-    assert "mesosctl proxy set --accept proxy-login" in cli("proxy set -y", 4).err
+    assert "add --accept proxy-login to `mesosctl proxy set`" in cli("proxy set -y", 4).err
     assert (len(proxy.asked_by), hosts.written, hosts.locked) == (1, [], [])
     assert "refused the login of anna" in cli("proxy set -y --accept proxy-login").err
     assert set(hosts.written) == set(hosts)
