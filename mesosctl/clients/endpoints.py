@@ -47,7 +47,7 @@ def require_vault(cluster: Cluster) -> None:
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
             f"this machine does not have the certificates and passwords of {cluster.name}",
-            fix=f"{OBTAIN}. In a new cluster, mesosctl bootstrap creates them",
+            fix=f"{OBTAIN}. In a new cluster, `mesosctl bootstrap` creates them",
         )
 
 

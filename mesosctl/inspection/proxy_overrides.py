@@ -143,6 +143,6 @@ def _override(tool: str, path: str, value: str, ours: str) -> ProxyOverride:
     if tool == "docker":
         fix += ", and restart Docker"
     elif tool == "maven":
-        fix = "mesosctl proxy set puts the inventory's proxy first again"
+        fix = "`mesosctl proxy set` puts the inventory's proxy first again"
     message = f"{path} overrides the inventory's proxy for {READERS.get(tool, tool)}: it sets {_instead(value, ours)}"
     return ProxyOverride(tool=tool, path=path, message=message, fix=fix)

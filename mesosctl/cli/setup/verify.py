@@ -158,7 +158,7 @@ def _show(cluster: str, findings: Sequence[VerifyResult], *, verbose: bool) -> N
         verdict = click.style("failed", fg="red", bold=True)
     click.echo(f"\nverify {cluster}: {verdict}; {counted}")
     if counts[FAILED]:
-        click.echo("→ mesosctl plan shows what bootstrap would fix, mesosctl status what start-cluster would start")
+        click.echo("→ `mesosctl plan` shows what bootstrap would fix, `mesosctl status` what start-cluster would start")
 
 
 def _show_place(finding: VerifyResult, width: int, *, verbose: bool) -> None:

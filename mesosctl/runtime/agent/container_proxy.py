@@ -20,7 +20,7 @@ def container_proxy(own_names: Iterable[str]) -> dict[str, str]:
     except (FileNotFoundError, PermissionError):  # the file is not meant for a developer's agent on the same host
         return {}
     except msgspec.DecodeError as error:
-        raise ValueError(f"{FILE} is damaged ({error}); mesosctl proxy set writes it again") from None
+        raise ValueError(f"{FILE} is damaged ({error}); `mesosctl proxy set` writes it again") from None
     taken = {name.lower() for name in own_names}
     return {
         spelling: value for name, value in variables.items() if name not in taken for spelling in (name, name.upper())

@@ -1,0 +1,96 @@
+"""Every `mesosctl …` command that a fix, or any other message, names is one that the command line accepts."""
+
+import ast
+
+import click
+import pytest
+
+from mesosctl.cli import root
+from mesosctl.problems.catalogue import is_known
+from tests.advice import commands_in
+from tests.unit.toolkit_source import modules
+
+VALUE = "{}"
+"""Stands for what is known only when the message is made."""
+
+
+def texts(node):
+    """The strings below a node, other than docstrings, each with its line."""
+    match node:
+        case ast.Expr(value=ast.Constant()):
+            return
+        case ast.Constant(value=str(text)):
+            yield node.lineno, text
+        case ast.JoinedStr(values=parts):
+            yield node.lineno, "".join(part.value if isinstance(part, ast.Constant) else VALUE for part in parts)
+            yield from (text for part in parts if not isinstance(part, ast.Constant) for text in texts(part))
+        case _:
+            yield from (text for child in ast.iter_child_nodes(node) for text in texts(child))
+
+
+def is_placeholder(word):
+    return "{" in word or "%" in word or word.isupper()
+
+
+def parse(words):
+    """Parse arguments with the commands' own parsers, which runs nothing. Raises click.UsageError."""
+    command = root
+    while isinstance(command, click.Group) and words and not words[0].startswith("-"):
+        name, *words = words
+        if is_placeholder(name):
+            return
+        if not (command := command.get_command(click.Context(command), name)):
+            raise click.UsageError(f"no command {name}")
+    context = click.Context(command, **command.context_settings)
+    values, surplus, _ = command.make_parser(context).parse_args(list(words))
+    if not all(map(is_placeholder, surplus)):
+        raise click.UsageError(f"surplus arguments {surplus}")
+    for parameter in command.params:
+        given = values.get(parameter.name)
+        for value in given if isinstance(given, list | tuple) else [given]:
+            if isinstance(value, str) and not is_placeholder(value):
+                check_value(parameter, value)
+
+
+def check_value(parameter, value):
+    if isinstance(parameter.type, click.Choice):
+        parameter.type.convert(value, parameter, None)
+    elif "--accept" in parameter.opts and not is_known(value):
+        raise click.UsageError(f"no id {value}")
+    elif "inventory" in parameter.name and not value.endswith(".yaml"):  # this argument would swallow any stray word
+        raise click.UsageError(f"{value} would be taken for the inventory")
+
+
+def test_every_advised_command_parses():
+    advised = [
+        (f"{module}:{line}", words)
+        for module, tree in modules().items()
+        for line, text in texts(tree)
+        for words in commands_in(text)
+    ]
+    assert len(advised) > 300
+    wrong = []
+    for place, words in advised:
+        try:
+            parse(words)
+        except click.UsageError as error:
+            wrong.append(f"{place}: mesosctl {' '.join(words)}: {error.message}")
+    assert not wrong, "correct these, or put a command in backticks if its sentence goes on:\n" + "\n".join(wrong)
+
+
+@pytest.mark.parametrize(
+    "fix",
+    [
+        "run: mesosctl bootsrap",
+        "`mesosctl app resize {}` does it",
+        "then mesosctl drain {} --now, and wait",
+        "`mesosctl bootstrap --limit`",
+        "mesosctl bootstrap h1",
+        "mesosctl bootstrap --accept agent-gone",
+        "mesosctl status --output xml shows it",
+    ],
+)
+def test_a_wrong_command_is_noticed(fix):
+    [words] = commands_in(fix)
+    with pytest.raises(click.UsageError):
+        parse(words)
