@@ -36,6 +36,7 @@ FEATURES = {
         "cluster/test_proxy_interception",
     ),
     "health": ("cluster/test_monitoring", "cluster/test_verify", "integration/test_cli_cluster"),
+    "advice": ("cluster/test_advice",),
     "hosts_change": ("cluster/test_dependents", "cluster/test_hosts_differ", "cluster/test_patch*"),
     "security": ("cluster/test_upgrades_secured", "integration/test_secure*"),
     "ensemble": ("cluster/test_zookeeper_*",),

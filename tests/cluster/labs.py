@@ -63,3 +63,17 @@ def released(cluster: Cluster, revision: str, folder: Path) -> Cluster:
 def leftovers(cluster: Cluster, host: str) -> list[str]:
     """Temporary files that a run has left on a host."""
     return cluster.sh(host, "find /etc /opt /root /usr /var/lib -name '*.mesosctl-new*'").split()
+
+
+@contextmanager
+def full(cluster: Cluster, host: str, path: str, options: str) -> Iterator[None]:
+    """A file system with no room left in the place of a folder, with what that held. Room is made at the end."""
+    away = f"cp -a {path} /tmp/kept &&"
+    back = f"&& cp -a /tmp/kept/. {path} && rm -r /tmp/kept"
+    cluster.sh(host, f"mkdir -p {path} && {away} mount -t tmpfs -o {options} small {path} {back}")
+    fill = f"cd {path}; for i in $(seq 300); do touch filler$i || break; done; cat /dev/zero >>filler1"
+    cluster.lab.exec(host, ["sh", "-c", f"{fill}; [ -s filler1 ]"])
+    try:
+        yield
+    finally:
+        cluster.sh(host, f"rm -f {path}/filler* && {away} umount {path} {back}")

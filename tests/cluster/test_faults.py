@@ -6,7 +6,6 @@ from __future__ import annotations
 import ipaddress
 import subprocess
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -17,7 +16,7 @@ from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, srvr_mode
-from tests.cluster.labs import cluster_of, leftovers
+from tests.cluster.labs import cluster_of, full, leftovers
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
@@ -63,20 +62,6 @@ def another_address(cluster: Cluster, host: str, plus: int) -> str:
     address = str(ipaddress.IPv4Address(cluster.lab.host(host).address) + plus)
     cluster.sh(host, f"ip address add {address}/24 dev eth0")
     return address
-
-
-@contextmanager
-def full(cluster: Cluster, host: str, path: str, options: str) -> Iterator[None]:
-    """A file system with no room left in the place of a folder, with what that held. Room is made at the end."""
-    away = f"cp -a {path} /tmp/kept &&"
-    back = f"&& cp -a /tmp/kept/. {path} && rm -r /tmp/kept"
-    cluster.sh(host, f"mkdir -p {path} && {away} mount -t tmpfs -o {options} small {path} {back}")
-    fill = f"cd {path}; for i in $(seq 300); do touch filler$i || break; done; cat /dev/zero >>filler1"
-    cluster.lab.exec(host, ["sh", "-c", f"{fill}; [ -s filler1 ]"])
-    try:
-        yield
-    finally:
-        cluster.sh(host, f"rm -f {path}/filler* && {away} umount {path} {back}")
 
 
 def test_every_fault_is_named_and_the_others_finish(

@@ -84,6 +84,14 @@ class Workload:
             assert before <= self._processes(host), host
         assert self._volume() == volume
 
+    @contextmanager
+    def database_untouched(self) -> Iterator[None]:
+        """After the block the database is the same process, on the same data. Marathon is not asked."""
+        find = "pgrep -fx 'sleep 100002'"
+        before = self.cluster.sh("h1", find), self._volume()
+        yield
+        assert (self.cluster.sh("h1", find), self._volume()) == before
+
     def _until_green(self) -> None:
         try:
             self.cluster.green_status()

@@ -1,0 +1,262 @@
+"""Advice leads out: each test provokes a common problem, does what its fix says, and sees it gone with nothing lost.
+
+Commands are taken from the fix as it was printed. Where it asks for an edit or for work on a host, the test first
+asserts that it says so. The tests run in this order on one secured cluster, from the first contact to a disaster.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import json
+import re
+
+import pytest
+
+from mesosctl.errors import ExitCode
+from mesosctl.lab import ImageKind
+from tests.advice import commands_in
+from tests.cluster.conftest import eventually
+from tests.cluster.labs import full, initialized
+from tests.cluster.workload import WEB, Workload
+
+pytestmark = pytest.mark.slow
+
+ROLES = {"h1": "zookeeper master marathon agent", "h2": "agent"}
+MESOS = "/usr/local/etc/mesos"
+LOG_IN = ("exec", "--limit", "h2", "true")
+BOOTSTRAP = ("bootstrap", "--yes")
+PASSPHRASE = ("--passphrase", "env:PROXY_PASSWORD")
+
+
+@pytest.fixture(scope="module")
+def hosts(make_lab, tmp_path_factory):
+    inventory = tmp_path_factory.mktemp("advice") / "inventory.yaml"
+    return initialized(make_lab("advice", 2, ImageKind.BAKED), ROLES, inventory)
+
+
+@pytest.fixture
+def new(hosts):
+    """The hosts, with an inventory that the test may edit."""
+    original = hosts.inventory.read_text()
+    yield hosts
+    hosts.inventory.write_text(original)
+
+
+@pytest.fixture(scope="module")
+def workload(hosts):
+    hosts.mesosctl(*BOOTSTRAP)
+    hosts.mesosctl("start-cluster")
+    return Workload(hosts)
+
+
+@pytest.fixture
+def running(workload, new):
+    """The cluster with its apps. After the test the database must be the same process, on the same data."""
+    with workload.database_untouched():
+        yield new
+
+
+def failure(cluster, id, *command):
+    """Return the fix for the failure of h2 in a command."""
+    printed = cluster.mesosctl(command[0], "--output", "json", *command[1:], expect=ExitCode.FAILED).stdout
+    failed = json.loads(printed)["hosts"]["h2"]["failure"]
+    assert failed["cause"] == id, failed
+    return failed["fix"]
+
+
+def refusal(cluster, id, *command, expect=ExitCode.REFUSED):
+    """Return the fix for a refusal of a command, without the offer to accept it."""
+    printed = cluster.mesosctl(*command, expect=expect).stderr
+    match = re.search(rf"\[{id}\]\n +(.+)", printed)
+    assert match, printed
+    return match[1]
+
+
+def cause(cluster, id):
+    """Return the fix for the first cause that doctor names."""
+    causes = cluster.report("doctor", "--no-probe", expect=ExitCode.FAILED)["causes"]
+    assert causes[0]["id"] == id, causes
+    return causes[0]["fix"]
+
+
+def follow(cluster, fix, *answers, step=0, **placeholders):
+    """Run a command of a fix. `answers` are options in place of what a user would type at its prompts."""
+    cluster.mesosctl(*(placeholders.get(word, word) for word in commands_in(fix)[step]), *answers)
+
+
+def set_on_h2(cluster, **keys):
+    cluster.edit(lambda document: document["hosts"]["h2"].update(keys))
+
+
+def assert_healthy(cluster):
+    cluster.green_status()
+    assert cluster.report("doctor", "--no-probe")["causes"] == []
+
+
+def test_an_unknown_host_key_is_trusted(new, tmp_path, monkeypatch):
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
+    follow(new, failure(new, "host-key-unknown", *LOG_IN), "--yes")
+    new.mesosctl(*LOG_IN)
+
+
+def test_a_changed_host_key_is_replaced(new):
+    new.sh("h2", "rm /etc/ssh/ssh_host_* && ssh-keygen -A && systemctl restart ssh")
+    follow(new, failure(new, "host-key-changed", *LOG_IN), "--yes")
+    new.mesosctl(*LOG_IN)
+
+
+def test_a_refused_connection_names_the_port(new):
+    set_on_h2(new, ssh={"port": 2222})
+    assert "correct ssh.port" in failure(new, "refused", *LOG_IN)
+    set_on_h2(new, ssh={"port": 22})
+    new.mesosctl(*LOG_IN)
+
+
+def test_a_rejected_login_names_the_user(new):
+    set_on_h2(new, ssh={"user": "opps", "sudo": True})
+    assert "ssh.user" in failure(new, "authentication", *LOG_IN)
+    set_on_h2(new, ssh={"user": "ops", "sudo": True})
+    new.mesosctl(*LOG_IN)
+
+
+def test_sudo_gets_its_password(new, monkeypatch):
+    monkeypatch.setenv("RIGHT", "opw-lab")
+    monkeypatch.setenv("FOR_SUDO", "mistyped")
+    set_on_h2(new, ssh={"user": "opw", "sudo": True, "password": "env:RIGHT", "sudo_password": "env:FOR_SUDO"})
+    assert "ssh.sudo_password" in failure(new, "sudo-password", *LOG_IN)
+    monkeypatch.setenv("FOR_SUDO", "opw-lab")
+    new.mesosctl(*LOG_IN)
+
+
+def test_a_cloud_image_gets_the_user_that_it_asks_for(new):
+    keys = "/root/.ssh/authorized_keys"
+    answer = 'command="echo Please login as the user ops rather than the user root.; exit 142"'
+    new.sh("h2", f"cp -a {keys} /root/kept; sed -i 's/^ssh-/{answer} &/' {keys}")
+    try:
+        [user] = re.findall(r"set ssh.user: (\w+) and ssh.sudo: true", failure(new, "wrong-user", *LOG_IN))
+        set_on_h2(new, ssh={"user": user, "sudo": True})
+        new.mesosctl(*LOG_IN)
+    finally:
+        new.sh("h2", f"mv /root/kept {keys}")
+
+
+def test_a_host_behind_nat_gets_its_own_address(new):
+    own = new.lab.host("h2").address
+    set_on_h2(new, address=str(ipaddress.ip_address(own) + 100), ssh={"address": own})
+    assert "set `address` to the host's own" in refusal(new, "host-address", *BOOTSTRAP)
+    set_on_h2(new, address=own)
+    new.mesosctl("plan", expect=ExitCode.CHANGES_PENDING)
+
+
+def test_a_taken_port_is_left_to_its_program(new):
+    new.sh("h2", "systemd-run --unit rival python3 -m http.server 5051")
+    eventually(lambda: ":5051 " in new.sh("h2", "ss -ltn"))
+    try:
+        assert "change mesos.agent.port" in refusal(new, "port-foreign", *BOOTSTRAP)
+        new.edit(lambda document: document.setdefault("mesos", {}).update(agent={"port": 5061}))
+        new.mesosctl("plan", expect=ExitCode.CHANGES_PENDING)
+        new.sh("h2", "systemctl is-active rival")
+    finally:
+        new.sh("h2", "systemctl stop rival")
+
+
+def test_a_start_before_the_installation_leads_to_bootstrap(new):
+    failed = new.report("start-cluster", expect=ExitCode.FAILED)["hosts"]["h1"]["failure"]
+    assert failed["cause"] == "not-installed"
+    follow(new, failed["fix"], "--yes")
+    new.mesosctl("start-cluster")
+
+
+def test_the_lock_of_a_lost_control_machine_is_released(running):
+    running.sh(
+        "h2",
+        'printf "%s\\n" "run elsewhere $(($(date +%s) + 600)) 0 eve@elsewhere" "1 1 1 upgrade" >/run/mesosctl.lock',
+    )
+    follow(running, running.mesosctl("start-cluster", expect=ExitCode.REFUSED).stderr, "--yes")
+    running.mesosctl("start-cluster")
+
+
+def test_a_run_continues_once_the_disk_has_room(running):
+    running.sh("h2", f"rm {MESOS}/mesos-slave-env.sh")
+    with full(running, "h2", MESOS, "size=1m"):
+        assert "free some space there, then run this again" in failure(running, "no-space", *BOOTSTRAP)
+    running.mesosctl(*BOOTSTRAP)
+    running.sh("h2", f"test -s {MESOS}/mesos-slave-env.sh")
+
+
+@pytest.mark.parametrize(
+    ("id", "fault", "answers"),
+    [
+        pytest.param("stopped", "systemctl stop mesos-agent", (), id="stopped"),
+        pytest.param("disabled", "systemctl disable mesos-agent", ("--yes",), id="disabled"),
+        pytest.param("docker-stopped", "systemctl stop docker.socket docker", (), id="docker-stopped"),
+    ],
+)
+def test_a_service_is_brought_back(running, id, fault, answers):
+    running.sh("h2", fault)
+    follow(running, cause(running, id), *answers)
+    assert_healthy(running)
+
+
+def test_a_service_that_keeps_exiting_gets_its_flags_again(running):
+    running.sh("h2", f"echo export MESOS_gc_delay=nonsense >>{MESOS}/mesos-agent-env.sh")
+    running.kill("h2", "mesos-agent")
+    eventually(lambda: int(running.sh("h2", "systemctl show --value -p NRestarts mesos-agent")) > 1)
+    follow(running, cause(running, "keeps-ending"), "--yes")
+    assert_healthy(running)
+
+
+def test_a_misspelt_field_is_corrected(running, workload, tmp_path):
+    app = {"id": "/typo", "cmd": "sleep 1000", "cpus": 0.01, "mem": 16}
+    (tmp_path / "app.json").write_text(json.dumps({**app, "replicas": 0}))
+    fix = refusal(running, "unknown-field", "app", "run", str(tmp_path / "app.json"), expect=ExitCode.USAGE)
+    assert fix == "did you mean instances?"
+    workload.run({**app, "instances": 0})
+
+
+def test_a_backup_brings_back_zookeepers_data(running, workload, tmp_path):
+    file = str(tmp_path / "backup")
+    running.mesosctl("backup", file, *PASSPHRASE, "--yes")
+    with workload.surviving():
+        running.sh("h1", "systemctl stop zookeeper && rm -r /var/lib/zookeeper/version-2")
+        follow(running, refusal(running, "zookeeper-data", "start-cluster"), *PASSPHRASE, "--yes", FILE=file)
+        assert_healthy(running)
+
+
+def test_an_app_that_waits_for_a_drained_agent_starts(running, workload):
+    workload.run({**WEB, "id": "/pinned", "instances": 1, "constraints": [["hostname", "IS", "h2"]]})
+    running.mesosctl("drain", "h2", "--yes")
+    eventually(lambda: bool(running.status()["marathon"]["troubled"]))
+    follow(running, cause(running, "drained"))
+    eventually(lambda: bool(workload.tasks("/pinned")))
+    running.mesosctl("app", "destroy", "/pinned", "--yes")
+
+
+def run_on_both_agents(workload, id):
+    """Start an app that has a task on h2, and can do without that host."""
+    workload.run({**WEB, "id": id, "cmd": "exec sleep 100003"})
+    assert "h2" in workload.tasks(id).values()
+
+
+def test_an_agent_gets_another_work_dir_after_a_drain(running, workload):
+    run_on_both_agents(workload, "/first")
+    set_on_h2(running, work_dir="/srv/agent")
+    fix = refusal(running, "agent-work-dir", *BOOTSTRAP)
+    follow(running, fix, "--yes", HOST="h2")
+    assert "--limit" in fix
+    running.mesosctl(*BOOTSTRAP, "--limit", "h2")
+    follow(running, fix, step=-1, HOST="h2")
+    assert_healthy(running)
+    assert len(workload.tasks("/first")) == WEB["instances"]
+
+
+def test_a_host_loses_its_agent_after_a_drain(running, workload):
+    run_on_both_agents(workload, "/second")
+    running.assign(h2="ingress")
+    fix = refusal(running, "agent-removed", *BOOTSTRAP)
+    assert fix.startswith("put the role back")
+    running.assign(h2="agent")
+    follow(running, fix, "--yes", HOST="h2")
+    running.assign(h2="ingress")
+    running.mesosctl(*BOOTSTRAP)
+    assert list(workload.tasks("/second").values()) == ["h1", "h1"]
