@@ -18,6 +18,7 @@ import pytest
 from mesosctl.facts import Facts, assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection import proxy_present
+from mesosctl.inventory.load import read
 from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
@@ -385,3 +386,10 @@ def test_the_present_proxy_is_read_back_from_each_file(path: str) -> None:
     assert (present.http, present.https, present.username) == (URL, URL, "ann o'hara")
     assert present.password
     assert present.password.reveal() == PASSWORD
+
+
+def test_a_binary_authority_gets_the_command_that_converts_it(tmp_path: Path) -> None:
+    (tmp_path / "ca.cer").write_bytes(b"\x30\x82\x03\x0d\x30\x82")
+    (tmp_path / "inventory.yaml").write_text("masters: [127.0.0.2]\nproxy: {ca: ca.cer}\n")
+    problems = read(tmp_path / "inventory.yaml").problems
+    assert any("openssl x509 -inform der" in problem.message for problem in problems)
