@@ -139,7 +139,7 @@ def _certificate_metrics(cluster: Cluster, host: Host) -> Resource:
     name = "mesosctl_certificate_expiry_timestamp_seconds"
     lines = [f"# HELP {name} When the host's certificate, or its authority, expires.", f"# TYPE {name} gauge"]
     lines += [f'{name}{{kind="{expiry.kind}"}} {expiry.until}' for expiry in expiries]
-    return File(path=CERTIFICATES, content="\n".join(lines) + "\n")
+    return File(path=CERTIFICATES, content="\n".join(lines) + "\n", reread_by=(NODE_EXPORTER,))
 
 
 def _asker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:

@@ -116,7 +116,10 @@ def test_every_file_that_a_service_reads_is_declared(cluster: Cluster) -> None:
 def test_a_new_proxy_reaches_every_service(cluster: Cluster, proxies: tuple[LabProxy, LabProxy]) -> None:
     cluster.green_status()
     lab.load(cluster.lab, "nginx", ["h1"])
-    apps = [{"id": f"/{name}", "cmd": "env; sleep 3600", "cpus": 0.05, "mem": 32, **own} for name, own in APPS.items()]
+    apps = [
+        {"id": f"/{name}", "cmd": "echo HTTPS_PROXY=$HTTPS_PROXY; sleep 3600", "cpus": 0.05, "mem": 32, **own}
+        for name, own in APPS.items()
+    ]
     file = cluster.inventory.with_name("apps.json")
     file.write_text(json.dumps(apps))
     cluster.mesosctl("app", "apply", str(file))
@@ -131,7 +134,7 @@ def test_a_new_proxy_reaches_every_service(cluster: Cluster, proxies: tuple[LabP
     cluster.mesosctl("plan")
 
     cluster.mesosctl("app", "restart", "/docker")
-    assert f"HTTPS_PROXY={proxies[1].url}" in cluster.mesosctl("app", "logs", "/docker", "--lines", "100").stdout
+    assert f"HTTPS_PROXY={proxies[1].url}" in cluster.mesosctl("app", "logs", "/docker").stdout
     assert "/command still runs" in cluster.mesosctl("proxy", "show").stdout
 
 
