@@ -407,7 +407,7 @@ def test_reboot(site: Site) -> None:
     eventually(lambda: processes_of(f"{SLEEP}50") == [])
     site.kill()
     site.meta.joinpath("boot_id").write_text("before")
-    register = site.start("--attributes=new:1")
+    register = site.start("--attributes=new:1", "--reconfiguration_policy=equal")
     assert register.agent.id is None
 
 

@@ -474,6 +474,20 @@ def test_problems_in_groups_are_on_top_and_an_unhealthy_app_is_never_green(page:
     expect(problem(page)).to_contain_text("exit status 2")
 
 
+def test_a_task_on_an_absent_agent_is_not_shown_as_running(page: Page, marathon: Marathon) -> None:
+    post(marathon, "/absent")
+    marathon.until_deployed()
+    answer = marathon.get("/v2/apps/absent?embed=app.tasks&embed=app.diagnosis").json
+    hosts = [task["host"] for task in answer["app"]["tasks"]]
+    answer["app"]["diagnosis"] |= {"status": "waiting", "message": "its agent is absent", "absentHosts": hosts}
+    address = re.compile(r"/v2/apps/+absent\?")
+    page.route(address, lambda route: route.fulfill(json=answer))
+    show(page, "/absent")
+    expect(problem(page)).to_contain_text("Its agent is absent")
+    expect(page.locator("tbody tr").first).to_contain_text("unreachable", ignore_case=True)
+    page.unroute(address)
+
+
 def test_groups_are_folders_and_filters_look_below_them(page: Page, marathon: Marathon) -> None:
     post(marathon, "/shop/cart/api", instances=0, labels={"team": "red", "note": MARKUP})
     post(marathon, "/shop/search", instances=0, labels={"team": "blue"})

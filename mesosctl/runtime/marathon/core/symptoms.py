@@ -29,6 +29,7 @@ _FIXES: dict[str, str] = {
         "protocol of HAPROXY_n_BACKEND_PROTOCOL. If it starts slowly, add a health check"
     ),
 }
+_PUBLIC_NAME = "if it accepts only its public name, set that as the check's host"
 _SLOW_START = "if it needs longer to start, set gracePeriodSeconds in its health check"
 
 
@@ -220,8 +221,13 @@ def _placement_fix(app: RunSpec, obstacle: Obstacle) -> str:
 
 def _health_fix(checks: Sequence[AppHealthCheck | PodHealthCheck]) -> str:
     if any(isinstance(check, AppHealthCheck) and check.protocol != "COMMAND" for check in checks):
-        return f"the app must answer on all addresses, at the port of its definition; {_SLOW_START}"
+        advice = f"the app must answer on all addresses, at the port of its definition; {_SLOW_START}"
+        return f"{advice}; {_PUBLIC_NAME}" if any(map(_sends_address, checks)) else advice
     return _SLOW_START
+
+
+def _sends_address(check: AppHealthCheck | PodHealthCheck) -> bool:
+    return isinstance(check, AppHealthCheck) and "HTTP" in check.protocol and check.host is None
 
 
 def _health_checks(app: RunSpec) -> Sequence[AppHealthCheck | PodHealthCheck]:
