@@ -23,7 +23,7 @@ from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, learned, origins
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.operations import completion, package_removals
+from mesosctl.operations import completion, package_removals, record
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.report import Result, Status
@@ -34,7 +34,8 @@ from mesosctl.tasks import safety_checks, settle
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles
 from mesosctl.tasks.proxy import tools as proxy
-from mesosctl.tasks.safety_checks import identity
+from mesosctl.tasks.record import cache, revision
+from mesosctl.tasks.safety_checks import identity, membership
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.zookeeper import tls
 
@@ -143,6 +144,8 @@ class HostComponents:
         cluster = self._with_next_tls_phase(self._for_run(names, facts, write=write), names, facts)
         cluster = agent_logins.as_found(cluster, self._host, facts)
         declared = [item for name in names for item in tasks.module_of(name).resources(cluster, self._host, facts)]
+        if cluster.record and record.configures(names):
+            declared[:0] = revision.resources(cluster, cluster.record, self._host, facts, configures=True)
         resources = part.of(package_removals.permitted(declared, facts))
         if write:
             self._upload(resources, facts)
@@ -178,6 +181,8 @@ class HostComponents:
         """
         cluster, host = self._cluster, self._host
         refuse(identity.refusals(cluster, {host.name: facts}, self._accepted))
+        cache.refresh(cluster, {host.name: facts})
+        refuse(membership.refusals(cluster, {host.name: facts}, {}), self._accepted)
         if write:
             with _alone(cluster):
                 tarball.ensure(cluster)
@@ -202,12 +207,21 @@ class HostComponents:
             if write and self._cluster.vault and vault.read(state) != self._cluster.vault:
                 self._cluster = self._read()  # another process may have made its passwords
                 self._notes += [] if state.secrets.exists() else [about_secrets(self._cluster)]
+                self._complete(facts)
                 vault.keep(self._cluster)
             self._complete(facts)  # with what other processes have learned meanwhile
             self._notes += origins.notes(self._cluster.origins.left_out)
             if write:
                 settle.remember(self._cluster)
-            return completion.for_run(self._survey(facts), names, store=write)
+            cluster = completion.for_run(self._survey(facts), names, store=write)
+            return self._revised(cluster, names, facts, write=write) if record.configures(names) else cluster
+
+    def _revised(self, cluster: Cluster, names: Sequence[str], facts: Facts, *, write: bool) -> Cluster:
+        """Return the cluster with the record's next revision. It is cached first, so that all servers get the same."""
+        revised = record.next_revision(cluster, {self._host.name: facts}, names, write=write)
+        if revised and write:
+            cache.keep(cluster, revised)
+        return replace(cluster, record=revised)
 
     def _with_next_tls_phase(self, cluster: Cluster, names: Sequence[str], facts: Facts) -> Cluster:
         """A playbook restarts ZooKeeper once, so it takes a running ensemble only one phase towards its TLS."""

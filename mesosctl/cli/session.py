@@ -21,7 +21,8 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Host, Secret
-from mesosctl.operations import runner
+from mesosctl.model.record import Record
+from mesosctl.operations import record, runner
 from mesosctl.operations.base import Operation, P, Plan, R
 from mesosctl.operations.context import Context
 from mesosctl.operations.events import Events
@@ -51,7 +52,8 @@ class Session(Events):
         self, inventory: Path | Cluster, options: RunOptions, *, stages: Sequence[str] = (), bundle: Path | None = None
     ) -> None:
         self.options = options
-        self._is_named = False
+        self._is_named = self._has_caught_up = False
+        self._requires_secrets = isinstance(inventory, Path)
         self._stages = stages
         self._bundle = bundle
         cluster = load(inventory) if isinstance(inventory, Path) else inventory
@@ -60,7 +62,19 @@ class Session(Events):
 
     def reload(self) -> None:
         """Read the inventory and the cluster's state again, without repeating warnings or questions."""
-        self.context = self._context_of(load_inventory(self.cluster.path))
+        cluster = load_inventory(self.cluster.path, require_secrets=self._requires_secrets)
+        self.context = replace(self._context_of(cluster), open_apis=self.context.open_apis)
+
+    def catch_up(self, *, only_if_behind: bool = False) -> Record | None:
+        """Fetch what other control machines have changed. Operations need not, because their survey does it."""
+        from mesosctl.inspection.catch_up import catch_up, is_behind
+
+        if only_if_behind and (self._has_caught_up or not is_behind(self.cluster)):
+            return None
+        self._has_caught_up = True
+        if newest := catch_up(self.cluster):
+            self.reload()
+        return newest
 
     def _context_of(self, cluster: Cluster) -> Context:
         options = self.options
@@ -104,6 +118,9 @@ class Session(Events):
             else:
                 self.show_changes(plan, diffs=diffs)
 
+        # The survey needs the name and the host keys, which the servers may know.
+        if self.cluster.origins.is_unnamed or not all(host.host_keys for host in self.cluster.hosts):
+            self.catch_up(only_if_behind=True)
         if not dry_run and not self._is_named:
             self._is_named = True
             name_cluster(self.cluster.name, self.cluster.path)
@@ -153,6 +170,7 @@ class Session(Events):
     @contextmanager
     def run(self, action: str) -> Iterator[Run]:
         """A read-only `Run` on the selected hosts. Ctrl-C ends the body, and the run's report says `interrupted`."""
+        self.catch_up(only_if_behind=True)
         with replace(self.context, action=action).run() as run:
             try:
                 yield run
@@ -186,6 +204,8 @@ class Session(Events):
             status = with_disasters(run, gather(run))
         if run.report.interrupted:
             raise KeyboardInterrupt
+        if status.out_of_date and not self._has_caught_up and self.catch_up():
+            return self.status()
         return status
 
     def watch(
@@ -217,7 +237,7 @@ class Session(Events):
 
 
 def _titles(steps: Sequence[Step]) -> dict[str, str]:
-    return {stage.name: stage.title for stage in (PARTS, *(step.stage for step in steps), IMAGES)}
+    return {stage.name: stage.title for stage in (record.STAGE, PARTS, *(step.stage for step in steps), IMAGES)}
 
 
 def ask_passwords(options: RunOptions) -> None:

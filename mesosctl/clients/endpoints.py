@@ -47,14 +47,17 @@ def require_vault(cluster: Cluster) -> None:
     if cluster.secure is True and not ClusterState(cluster.state_dir).secrets.exists():
         raise MesosctlError(
             f"this machine does not have the certificates and passwords of {cluster.name}",
-            fix=f"{OBTAIN}. In a new cluster, `mesosctl bootstrap` creates them",
+            fix=f"`mesosctl status` reads them from the masters over SSH, or says why it cannot. Otherwise {OBTAIN}. "
+            "In a new cluster, `mesosctl bootstrap` creates them",
         )
 
 
 def advice(cluster: Cluster) -> dict[str, str]:
     """What to do, by the cause of a failed connection, if the reason may be that this machine is out of date."""
     if cluster.secure is True:
-        return {"certificate": f"if the cluster's secrets were rotated, this machine is out of date: {OBTAIN}"}
+        return {
+            "certificate": "if the cluster's secrets were rotated, this machine is out of date; run: mesosctl status"
+        }
     if cluster.mesos.tls or cluster.marathon.https_only:
         return {}
     return {"connection-lost": "if the cluster was secured, this inventory is out of date; see: mesosctl status"}

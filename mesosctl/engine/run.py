@@ -100,6 +100,13 @@ class Run:
         self._survey, self._connections = survey, survey._connections
         self._started -= survey.report.seconds
 
+    def aside(self, hosts: Sequence[Host]) -> Run:
+        """A run on other hosts, with the same lock and connections, and a report of its own."""
+        action = self.report.action
+        other = Run(self.cluster, self.transport, action=action, lock=self._lock, hosts=hosts, options=self.options)
+        other.follow(self)
+        return other
+
     def __enter__(self) -> Run:
         return self
 

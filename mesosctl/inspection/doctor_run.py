@@ -21,7 +21,7 @@ from mesosctl.inspection.status import ClusterStatus, gather, with_disasters
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.tasks.safety_checks import authority, identity
+from mesosctl.tasks.safety_checks import authority, identity, state_folder
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
     probes = _probes(run, status, causes) if may_probe else []
     ways = client_ways.go(run, {host for cause in causes for host in cause.hosts}) if may_probe else ClientWays()
     causes = [cause for cause in causes if not work_causes.repeats_probes(cause, cluster, run.facts, probes)]
-    causes = [*map(_cause, own_faults), *work_causes.of_authority(cluster, status), *causes]
+    causes = [*map(_cause, own_faults), *status.unlisted, *work_causes.of_authority(cluster, status), *causes]
     causes += proxy_causes.find(run)
     causes += [*work_causes.of_probes(probes), *work_causes.of_apps(cluster, status), *work_causes.of_acme(status)]
     causes += ways.causes(troubled_apps={app.id for app in status.troubled})
@@ -65,6 +65,7 @@ def examine(run: Run, *, probe: bool) -> Examination:
         causes += work_causes.of_cut_off_agents(status, _hostnames(cluster, causes))
     if not causes:  # otherwise these may be mere symptoms
         causes += work_causes.of_stuck_apps(cluster, status, _crowded_out(cluster, status))
+    causes += state_folder.twins(cluster)
     return Examination(status, tuple(causes), tuple(probes), ways)
 
 

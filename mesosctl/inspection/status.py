@@ -17,7 +17,7 @@ from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.inspection import control_machine, disasters
+from mesosctl.inspection import control_machine, disasters, unlisted
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.polling import wait_until
 from mesosctl.problems import Problem
@@ -51,6 +51,8 @@ class ClusterStatus:
     """What this control machine lacks."""
     disasters: tuple[Problem, ...] = ()
     """Empty unless `with_disasters` has looked for them."""
+    unlisted: tuple[Problem, ...] = ()
+    """The leader and the agents that the inventory lacks."""
 
     @property
     def green(self) -> bool:
@@ -81,6 +83,7 @@ class ClusterStatus:
         return {
             "hosts": [_document(host) for host in self.hosts],
             "disasters": [as_cause(disaster) for disaster in self.disasters],
+            "unlisted": [as_cause(problem) for problem in self.unlisted],
             **{key: asdict(health) if health else None for key, health in self.healths.items()},
             "out_of_date": {"id": self.out_of_date.id, "what": self.out_of_date.text, "fix": self.out_of_date.fix}
             if self.out_of_date
@@ -152,7 +155,12 @@ def gather(run: Run) -> ClusterStatus:
     )
     probes = [component.probe for component in COMPONENTS if component.probe.summary_key]
     healths = {probe.summary_key: probe.judge(cluster, hosts) for probe in probes}
-    return ClusterStatus(hosts=hosts, healths=healths, out_of_date=control_machine.out_of_date(cluster, answers))
+    return ClusterStatus(
+        hosts=hosts,
+        healths=healths,
+        out_of_date=control_machine.out_of_date(cluster, answers),
+        unlisted=tuple(unlisted.problems(cluster, answers)),
+    )
 
 
 def with_disasters(run: Run, status: ClusterStatus) -> ClusterStatus:

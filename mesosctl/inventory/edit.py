@@ -19,10 +19,11 @@ from mesosctl.inventory import host_settings
 from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
 from mesosctl.inventory.lists import name_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.inventory.spec_lists import list_keys
+from mesosctl.inventory.spec_lists import LISTS, ON_THE_MASTERS, list_key, list_keys
 from mesosctl.inventory.spec_proxy import PROXY
 from mesosctl.inventory.yaml_text import flow
-from mesosctl.model import Cluster, Host, ProxyUrl
+from mesosctl.model import Cluster, Host, ProxyUrl, Role
+from mesosctl.model.record import Member
 from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.problem import InvalidInventory
@@ -52,13 +53,15 @@ def without_host(path: Path, name: str, data: bytes | None = None) -> bytes:
     return _checked(cluster, document.data)
 
 
-def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool, zookeeper_id: int) -> bytes:
+def with_successor(
+    path: Path, old: str, new: str, address: str, *, keep: bool, zookeeper_id: int, data: bytes | None = None
+) -> bytes:
     """The inventory with a new host that has the roles and settings of an old one.
 
     The new host comes in the place of the old one, or after it with `keep`. It gets the `zookeeper_id` if the old one
     has that key.
     """
-    data = read(path)
+    data = read(path) if data is None else data
     cluster = _cluster(path, data)
     host, document = cluster.host(old), Document(data)
 
@@ -83,6 +86,31 @@ def with_successor(path: Path, old: str, new: str, address: str, *, keep: bool, 
         if not cluster.origins.has_lists:
             document = _with_copy_of_host(document, old, HostEntry(address, new), zookeeper_id, keep=keep)
     return _checked(cluster, document.data)
+
+
+def with_member(path: Path, data: bytes, member: Member) -> bytes:
+    """The inventory with a host that was deleted from it, as the cluster's record describes it."""
+    cluster, document, settings = _cluster(path, data), Document(data), dict(member.settings)
+    with _or_by_hand(path, f"put {member.name} back into it, and run this again"):
+        if not cluster.origins.has_lists:
+            entry = {"address": member.address, "roles": list(member.roles), **settings}
+            end = document.line_numbers(("hosts",)).stop
+            return document.with_key(("hosts", member.name), entry, flow(entry), line=end).data
+        ssh = settings.pop("ssh", {})
+        settings.pop("zookeeper_id", None)
+        name = None if member.name == name_of(member.address) else member.name
+        item = host_entry.text(HostEntry(member.address, name, ssh.get("user"), int(ssh.get("port", 0)) or None))
+        for role in map(Role, member.roles):
+            key = list_key(document.node(()), role)
+            if key or role not in ON_THE_MASTERS:
+                document = document.with_last_item(key or LISTS[role], item)
+        if settings and document.value((host_settings.KEY,)):
+            document = document.with_key((host_settings.KEY, member.name), settings, flow(settings))
+        elif settings:
+            own = {member.name: settings}
+            written = f"\n  {flow(member.name)}: {flow(settings)}"
+            document = document.with_key((host_settings.KEY,), own, written, line=document.end_line)
+    return document.data
 
 
 def with_lost_host(path: Path, data: bytes, address: str) -> bytes:

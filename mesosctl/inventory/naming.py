@@ -32,4 +32,8 @@ def claim(cluster: Cluster, *, is_new: bool = False) -> str:
             )
         if name in (None, cluster.name):
             write_private(state.members, "".join(f"{server}\n" for server in sorted(servers)))
-    return f"the cluster is named {cluster.name}; {cluster.path.name} now says so" if name is None else ""
+    return (
+        f"the cluster is named {cluster.name}; {cluster.path.name} now says so. Commit that line"
+        if name is None
+        else ""
+    )

@@ -115,6 +115,12 @@ def list_keys(root: nodes.Node | None) -> list[str]:
     ]
 
 
+def list_key(root: nodes.Node | None, role: Role) -> str | None:
+    """The key of a document that lists the hosts of a role."""
+    [key] = (key for key in KEYS if key.name == LISTS[role])
+    return next((word for word in list_keys(root) if word in (role, key.name, *key.synonyms)), None)
+
+
 def _lists_hosts(node: nodes.Node) -> bool:
     """A single word is not taken for a host: it is more likely `true` or `off`."""
     return isinstance(node, nodes.Sequence) or (isinstance(node, nodes.Scalar) and any(c in node.text for c in ".,:@"))

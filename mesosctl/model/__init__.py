@@ -11,18 +11,20 @@ from dataclasses import field
 from enum import IntEnum, StrEnum
 from pathlib import Path
 from types import MappingProxyType
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
 from mesosctl.model.origins import Origins
-from mesosctl.model.record import Record
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
 from mesosctl.text import bracketed
+
+if TYPE_CHECKING:
+    from mesosctl.model.record import Record
 
 Settings = TypeVar("Settings")
 
@@ -511,6 +513,8 @@ class Keys:
     node_private: Secret | None = None
     replaced: str = ""
     """Public halves that this control machine has replaced or revoked, one a line: no host may accept them any more."""
+    leaves_node_key: bool = False
+    """No master could tell this machine the nodes' key, so hosts keep what they have of it. Set by a run."""
     colleagues: tuple[str, ...] = ()
     """The operators' keys that open the servers. A new host gets them too. Set by a run."""
 

@@ -55,7 +55,7 @@ class Author:
 
 
 @frozen(kw_only=True)
-class MemberChange:
+class RecordedChange:
     """A host has joined, left, or got other roles."""
 
     revision: int
@@ -84,7 +84,7 @@ class Record:
     revision: int = 0
     """0 until a server has it."""
     members: tuple[Member, ...] = ()
-    changes: tuple[MemberChange, ...] = ()
+    changes: tuple[RecordedChange, ...] = ()
     """Since the first revision, the oldest first."""
     learned: Learned = Learned()
     issued: tuple[Issued, ...] = ()

@@ -121,7 +121,7 @@ class Revocation(NamedTuple):
     host: str
     certificates: tuple[str, ...]
     """Their SHA-256 fingerprints."""
-    exposed: float
+    exposed: int | float  # JSON keeps them apart, and the masters' files must not change with the machine
     """`Generation.made` of the newest generation if the host had the secrets of servers, otherwise 0."""
 
 

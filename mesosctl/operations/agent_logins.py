@@ -5,17 +5,14 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from mesosctl.engine.step import Step
-from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.vault import agent_principal
 from mesosctl.operations.context import Context
-from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import logins, shared_login
-from mesosctl.text import some
 
 STAGE = Stage("logins", "Logins that the masters accept", ())
 
@@ -42,42 +39,6 @@ def masters_to_tell(context: Context) -> list[Host]:
 def _has_credential(cluster: Cluster, host: Host, facts: Facts) -> bool:
     """A copy of another host has that one's credential, and is configured with that one's name."""
     return facts.mesos.logins.uses_own and facts.mesos.agent_hostname in (None, agent_hostname(cluster, host))
-
-
-def dropped_agents(context: Context) -> list[str]:
-    """The addresses of agents that this run's masters know and the inventory does not. A bootstrap cuts them off."""
-    cluster = context.cluster
-    written = (*context.limit.hosts, *masters_to_tell(context))
-    masters = [context.facts[host.name] for host in written if host.name in context.facts]
-    known = {address for facts in masters if shared_login.knows_logins(facts) for address in facts.identity.agents}
-    declared = {*cluster.lost_hosts, *(host.address for host in cluster.hosts)}
-    return sorted(known - declared) if logins.agents_have_own(cluster) else []
-
-
-def cut_off_tasks(context: Context) -> list[Problem]:
-    """Refuses to cut off connected agents that run tasks. An agent that is dead or empty has nothing to lose."""
-    from mesosctl.clients.master import is_of  # most runs ask no API
-
-    try:
-        with context.apis() as apis:
-            agents, tasks = apis.master().agents(), apis.master().tasks()
-    except MesosctlError:
-        return []  # this run may be what repairs the masters
-    refusals = []
-    for agent in agents:
-        may_be_alive = agent.connected or agent.deactivated  # a draining agent is reported as inactive
-        if not may_be_alive or any(is_of(agent, host) for host in context.cluster.hosts):
-            continue
-        if running := [task.id for task in tasks if task.agent_id == agent.id]:
-            what = (
-                "the inventory no longer has this agent, so the masters would cut it off. "
-                f"These tasks would keep running outside the cluster: {some(running, 'tasks')}"
-            )
-            fix = f"put the host back into the inventory, and run: mesosctl remove {agent.hostname}"
-            refusals.append(
-                Problem(id="agent-removed", hosts=(agent.hostname,), text=what, fix=fix, may_be_accepted=True)
-            )
-    return refusals
 
 
 def ending_shared(context: Context) -> list[Step]:

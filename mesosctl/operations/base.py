@@ -26,6 +26,11 @@ class PlannedRun:
     steps: Sequence[Step]
     revert: bool = False
 
+    @property
+    def installs(self) -> bool:
+        """Whether hosts get anything from the inventory."""
+        return not self.revert and any(step.effect is Effect.INSTALL for step in self.steps)
+
     def check(self) -> None:
         self.context.check(self.steps, revert=self.revert)
 

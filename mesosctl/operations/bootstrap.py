@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import agent_changes, agent_logins, hooks, proxy, workflow
+from mesosctl.operations import agent_changes, agent_logins, hooks, membership, proxy, workflow
 from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.package_removals import SOFTWARE
@@ -16,6 +16,7 @@ from mesosctl.operations.upgrade import canary, implicit
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.tasks.common import agent_hostname, is_address
+from mesosctl.tasks.safety_checks import authority, state_folder
 from mesosctl.text import host_list
 
 
@@ -43,8 +44,6 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
             from mesosctl.operations.preflight import new_hosts_are_fit  # scripts start without importing the checks
 
             new_hosts_are_fit(context)
-        if agent_logins.dropped_agents(context):
-            refuse(agent_logins.cut_off_tasks(context), context.accepted)
         if context.limit.stages is None or hooks.CONFIGURE in context.limit.stages:
             refuse(agent_changes.refusals(context), context.accepted)
         if any("proxy" in step.stage.components for step in plan.steps):
@@ -57,8 +56,9 @@ class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
                 f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
             )
         _warn_of_unknown_names(context)
-        if dropped := agent_logins.dropped_agents(context):
-            context.events.say(f"The inventory has no agent at {host_list(dropped, 60)}; the masters will refuse it.")
+        membership.announce(context)
+        for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
+            context.events.warn(f"warning: {problem}; {problem.fix}")
         if not (_installs(context) and implicit.is_possible(context)):
             return super().preview(plan, context)
         tried = with_dry_run(plan)

@@ -11,6 +11,7 @@ from mesosctl.operations import key_files, secret_key_file
 from mesosctl.security import users, vault
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos import logins, shared_login
+from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.settle import settled
 from mesosctl.tasks.zookeeper import tls
@@ -21,7 +22,7 @@ _CONFIGURED = frozenset({"zookeeper", "mesos", "marathon"})
 
 def completed(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster:
     """Return the cluster with what its hosts know about it. Plans and checks see only this one. Changes nothing."""
-    return logins.with_users_of_servers(settled(cluster, facts), facts)
+    return logins.with_users_of_servers(settled(recalled(cluster, facts), facts), facts)
 
 
 def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, makes_ssh_keys: bool = True) -> Cluster:
@@ -37,10 +38,11 @@ def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, ma
         tarball.ensure_pinned(cluster, survey.facts)
     if store and configures and cluster.vault and survey.facts:
         vault.keep(cluster)
-    if store:
+    if store and components:
         users.keep(cluster)
     if "ssh_keys" in components:
-        cluster = _with_ssh_keys(cluster, facts, store=store, create=makes_ssh_keys)
+        choose_keys = key_files.completed if makes_ssh_keys else key_files.shared
+        cluster = replace(cluster, keys=choose_keys(cluster, facts, store=store))
     if "mesos_package" in components:
         from mesosctl.distribution import bundled  # importing it takes a sixth of most commands' start
 
@@ -52,11 +54,3 @@ def for_run(survey: SurveyedRun, components: Collection[str], *, store: bool, ma
             cluster = shared_login.as_found(cluster, facts, list(survey.facts))
     has_marathon = "marathon" in components and any(cluster.host(name).has(Role.MARATHON) for name in survey.facts)
     return secret_key_file.completed(cluster, facts, store=store, create=has_marathon and secret_keys.are_used(cluster))
-
-
-def _with_ssh_keys(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool) -> Cluster:
-    if create and store:
-        cluster = replace(cluster, keys=key_files.ensure(cluster))
-    elif create and not cluster.keys.operator_public:
-        cluster = replace(cluster, keys=key_files.TO_BE_MADE)
-    return replace(cluster, keys=key_files.shared(cluster, facts, store=store))

@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Keys, learned
-from mesosctl.operations import completion, gate, workflow
+from mesosctl.operations import completion, gate, record, workflow
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
@@ -195,7 +195,8 @@ class Context:
         stages = [step.stage.name for step in steps]
         with self._run(stages, writes=mode.write, quiet=not mode.write, final=final) as run:
             try:
-                cluster = self._admit(run, steps, mode)
+                cluster, facts = self._admit(run, steps, mode)
+                cluster = record.store(run, cluster, facts, _installed_by(steps, mode), mode)
                 if self.source and not mode.revert:
                     steps = self.source.steps(steps)
                 workflow.execute(run, steps, mode, cluster=cluster)
@@ -232,17 +233,17 @@ class Context:
         self.ledger.declared = edited.cluster
         return edited
 
-    def _admit(self, run: Run, steps: Sequence[Step], mode: Mode) -> Cluster:
-        """Take a run through the gate. Returns the cluster that its steps set up."""
-        installing = [step for step in steps if step.effect is Effect.INSTALL and not mode.revert]
-        components = {name for step in installing for name in step.stage.components}
+    def _admit(self, run: Run, steps: Sequence[Step], mode: Mode) -> tuple[Cluster, Mapping[str, Facts]]:
+        """Take a run through the gate. Returns the cluster that its steps set up, and the facts that hold now."""
+        components = _installed_by(steps, mode)
         servers: list[Host] = []
         if components:
             self._fetch_tarballs(download=mode.write or not self.preview)
             outside = self.facts.keys() - run.report.hosts
             servers = [host for host in self.cluster.hosts if host.is_server and host.name in outside]
         survey = gate.admit(run, steps, revert=mode.revert, servers=servers, accepted=self.accepted, source=self.source)
-        return completion.for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
+        cluster = completion.for_run(survey, components, store=mode.write, makes_ssh_keys=self.makes_ssh_keys)
+        return cluster, survey.all_facts
 
     def _fetch_tarballs(self, *, download: bool) -> None:
         """Bring the inventory's tarballs to this machine. The checks look at which runtime they contain."""
@@ -314,6 +315,11 @@ class Context:
     def _watch(self, stages: Sequence[str], *, quiet: bool) -> AbstractContextManager[ReportListener]:
         names = [host.name for host in self.limit.hosts]
         return self.events.watch(f"{self.action} {self.cluster.name}", names, stages, quiet=quiet)
+
+
+def _installed_by(steps: Sequence[Step], mode: Mode) -> set[str]:
+    installing = (step for step in steps if step.effect is Effect.INSTALL and not mode.revert)
+    return {name for step in installing for name in step.stage.components}
 
 
 def expect(report: Report, fix: str) -> None:

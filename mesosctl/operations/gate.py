@@ -14,6 +14,7 @@ from mesosctl.operations import hooks, package_removals
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import Effect, safety_checks
+from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
 
 if TYPE_CHECKING:
@@ -48,11 +49,13 @@ def admit(
         run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
     if Extra.OCCUPANTS in needs:
         run.gather_extra(Extra.OCCUPANTS, with_occupants)
+    outside = run.facts_of(servers)
     survey = SurveyedRun(
-        cluster=run.cluster,
+        # An earlier run of the same operation may have changed the record, or given hosts their certificates.
+        cluster=recalled(run.cluster, outside | run.facts),
         hosts=run.hosts,
         facts={host.name: run.facts[host.name] for host in run.alive},
-        servers=run.facts_of(servers),
+        servers=outside,
         changes_members=hooks.changes_members(run, steps),
     )
     refuse(safety_checks.judge(checks, survey), accepted)

@@ -19,7 +19,7 @@ Revocation (`keys revoke`): apply `ssh_keys` with the keys that `revoked` return
 
 Several operators: each control machine has an operator's key of its own, and all share the nodes' key. `shared` takes
 that from the masters, so that a control machine with a new or older state folder keeps using the current key. A key
-that was replaced from here is never taken again.
+that was replaced is in the cluster's record, and is never installed again.
 """
 
 from __future__ import annotations
@@ -35,8 +35,9 @@ from mesosctl.engine import lock
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Keys, Secret
-from mesosctl.model.state import ClusterState
+from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.private_files import state_folder, write_private
+from mesosctl.tasks.identity import servers
 from mesosctl.tasks.ssh_keys import key_of
 
 if TYPE_CHECKING:
@@ -56,6 +57,41 @@ def ensure(cluster: Cluster) -> Keys:
         for path in (state.operator_key, state.node_key):
             _ensure(path, cluster.name)
         return _keys(state)
+
+
+def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
+    """The keys for a run that is not about keys. Only a cluster's first control machine gets an operator's key unasked:
+    a CI job would leave a new one behind each time."""
+    keys = cluster.keys
+    if not keys.operator_public and any(host.ssh.operator_keys for host in facts.values()):
+        keys = replace(keys, node_public=keys.node_public or TO_BE_MADE.node_public)
+        keys = shared(replace(cluster, keys=keys), facts, store=store)
+        return keys if keys.node_private else replace(keys, node_public="", leaves_node_key=True)
+    if store:
+        keys = ensure(cluster)
+    return shared(replace(cluster, keys=keys if keys.operator_public else TO_BE_MADE), facts, store=store)
+
+
+def needs_own_key(cluster: Cluster) -> bool:
+    """Whether this machine's operator's key came with an import, or has been revoked."""
+    unusable = [*lines_of(ClusterState(cluster.state_dir).borrowed_key), *_with_recorded(cluster).splitlines()]
+    return bool(cluster.keys.operator_public) and key_of(cluster.keys.operator_public) in map(key_of, unusable)
+
+
+def stage_own(cluster: Cluster) -> Keys:
+    """Create the successor of the operator's key alone. Returns the keys with it."""
+    state = ClusterState(cluster.state_dir)
+    with state_folder(state):
+        _ensure(state.node_key, cluster.name)
+        _ensure(_successor(state.operator_key), cluster.name)
+        return replace(_keys(state), operator_public=_public(_successor(state.operator_key)))
+
+
+def adopt_own(cluster: Cluster) -> None:
+    """Use the key of `stage_own`. The previous one is not revoked, because its owner still needs it."""
+    state = ClusterState(cluster.state_dir)
+    with state_folder(state):
+        _succeed(state.operator_key, cluster.name)
 
 
 def present(cluster: Cluster) -> Keys:
@@ -92,26 +128,24 @@ def adopt(cluster: Cluster) -> Keys:
     state = ClusterState(cluster.state_dir)
     with state_folder(state):
         for path in (state.operator_key, state.node_key):
-            successor = _successor(path)
-            if successor.exists():
+            if _successor(path).exists():
                 _note_replaced(state, _public(path))
-                successor.replace(path)
-                _ensure(path, cluster.name)
-                _public_path(successor).unlink(missing_ok=True)
+                _succeed(path, cluster.name)
         return _keys(state)
 
 
 def shared(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool) -> Keys:
-    """The cluster's keys, with the nodes' key that the masters have; `store` also keeps it here.
+    """The cluster's keys, with what the servers know of them; `store` keeps the masters' nodes' key here.
 
     Without keys there is nothing to share. If the masters differ, the control machine's own key counts if one has it,
     otherwise the one that most have.
     """
-    keys = cluster.keys
+    keys = replace(cluster.keys, replaced=_with_recorded(cluster), colleagues=_colleagues(cluster, facts))
     replaced = {key_of(line) for line in keys.replaced.splitlines()}
     counts: Counter[str] = Counter()
     for host_facts in facts.values():
-        if host_facts.ssh.has_node_key and host_facts.ssh.node_key is None:
+        is_own = host_facts.ssh.has_node_key and host_facts.ssh.node_key is None
+        if is_own and key_of(keys.node_public) not in replaced:
             return keys
         private = host_facts.ssh.node_key.reveal() if host_facts.ssh.node_key else ""
         public = _public_of(private, cluster.name)
@@ -147,7 +181,10 @@ def revoke_operator(cluster: Cluster, key: str, *, store: bool = True) -> Keys:
         raise UsageError("--operator is not an SSH public key", fix="copy its line from authorized_keys on a host")
     state = ClusterState(cluster.state_dir)
     if key_of(text) == key_of(_public(state.operator_key)):
-        raise UsageError("that is your own key", fix="omit --operator to revoke it")
+        fix = "if a colleague has a copy of it from an export, replace it: mesosctl keys rotate"
+        if needs_own_key(cluster):
+            fix = "first give this machine a key of its own: mesosctl keys push"
+        raise UsageError("that is your own key", fix=fix)
     if not store:
         return replace(cluster.keys, replaced="\n".join(filter(None, (cluster.keys.replaced, text))))
     with state_folder(state):
@@ -170,6 +207,25 @@ def remove(cluster: Cluster) -> None:
         for path in (state.operator_key, state.node_key):
             _remove(path)
             _remove(_successor(path))
+
+
+def _with_recorded(cluster: Cluster) -> str:
+    """The keys that this or any other control machine has replaced."""
+    recorded = cluster.record.revoked_keys if cluster.record else ()
+    return "\n".join(dict.fromkeys((*cluster.keys.replaced.splitlines(), *recorded)))
+
+
+def _colleagues(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, ...]:
+    """The operators' keys that all servers accept. One that was down may still have a key that is no longer wanted."""
+    logins = ((facts[host.name].ssh, host.ssh.user) for host in servers(cluster) if host.name in facts)
+    accepted = [lines for ssh, user in logins if (lines := ssh.operator_keys.get(ssh.login or user))]
+    return tuple(line for line in accepted[0] if all(line in lines for lines in accepted)) if accepted else ()
+
+
+def _succeed(path: Path, cluster: str) -> None:
+    _successor(path).replace(path)
+    _ensure(path, cluster)
+    _public_path(_successor(path)).unlink(missing_ok=True)
 
 
 def _ensure(path: Path, cluster: str) -> None:

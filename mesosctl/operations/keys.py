@@ -30,10 +30,22 @@ class PushKeys(Operation[Plan, Outcome]):
 
     def plan(self, context: Context) -> Plan:
         keys = context.cluster.keys
+        if _replaces_key(context):
+            keys = replace(keys, operator_public=key_files.TO_BE_MADE.operator_public)
         return _preview(context, keys if keys.operator_public else key_files.TO_BE_MADE)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
-        return Outcome(report=_install(context, key_files.ensure(context.cluster), final=True))
+        if not _replaces_key(context):
+            return Outcome(report=_install(context, key_files.ensure(context.cluster), final=True))
+        report = _install_and_try(context, key_files.stage_own(context.cluster))
+        if not report.failed:
+            key_files.adopt_own(context.cluster)
+        return Outcome(report=report)
+
+
+def _replaces_key(context: Context) -> bool:
+    """A borrowed or revoked key is only given up once all hosts have its successor."""
+    return context.is_whole and key_files.needs_own_key(context.cluster)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,14 +71,8 @@ class RotateKeys(Operation[Plan, RotatedKeys]):
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: Context) -> RotatedKeys:
-        from mesosctl.transport.ssh import OnlyKey
-
         cluster = context.cluster
-        report = _install(context, key_files.stage(cluster))
-        if not report.failed:
-            logins = context.log_in(OnlyKey(cluster, key_files.staged_operator_key(cluster)))
-            for name, failure in logins.failures.items():
-                report.hosts[name].failure = failure
+        report = _install_and_try(context, key_files.stage(cluster))
         if report.failed:
             return RotatedKeys(report=report, adopted=False)
         return RotatedKeys(report=_install(context, key_files.adopt(cluster), final=True), adopted=True)
@@ -128,6 +134,18 @@ def locked_out(context: Context) -> frozenset[str]:
 def _preview(context: Context, keys: Keys) -> Plan:
     """The keys on this machine may have to change although no host has anything to change."""
     return replace(planned(replace(context.with_keys(keys), diff=True), STEPS, ""), changes_this_machine=True)
+
+
+def _install_and_try(context: Context, keys: Keys) -> Report:
+    """Install keys, and log in to every host with the operator's staged one."""
+    from mesosctl.transport.ssh import OnlyKey
+
+    report = _install(context, keys)
+    if not report.failed:
+        logins = context.log_in(OnlyKey(context.cluster, key_files.staged_operator_key(context.cluster)))
+        for name, failure in logins.failures.items():
+            report.hosts[name].failure = failure
+    return report
 
 
 def _install(context: Context, keys: Keys, *, final: bool = False) -> Report:

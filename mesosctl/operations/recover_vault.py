@@ -25,6 +25,7 @@ from mesosctl.operations.dependents.before import LOST_AUTHORITY
 from mesosctl.operations.preconditions import LOST, all_hosts_selected
 from mesosctl.private_files import keep_copy, state_folder
 from mesosctl.security import certificates, held, vault
+from mesosctl.security.secured import secured
 from mesosctl.tasks.common import has_made_login
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.mesos.security import SEEDS
@@ -73,13 +74,16 @@ class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
             raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
         stored = vault.read(ClusterState(cluster.state_dir))
         current = None if authority.out_of_date(cluster, trusted) else stored
+        if current and not current.newest.authority.key:
+            current = vault.with_successor(replace(current, hosts={}), cluster)
+            context = context.with_cluster(secured(cluster, current)).completed()
         if current and not current.rotating:
             return RecoveryPlan(pending=False)
         plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
         if not unreachable:
             rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
             plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
-        if current and not current.is_recovering:
+        if current and current is stored and not current.is_recovering:
             return plan
         files = _read_hosts(context)
         recovered = current or from_masters(cluster, files)

@@ -84,6 +84,8 @@ class Remove(Operation[Departure, Outcome]):
     timeout: float = TIMEOUT
     delete_volumes: bool = False
     meter: Meter = unmetered
+    inventory: bytes | None = None
+    """The text of the inventory with the host, if the file no longer lists it."""
     action = "remove"
 
     def hosts(self, context: Context) -> Sequence[Host]:
@@ -96,7 +98,9 @@ class Remove(Operation[Departure, Outcome]):
         return [quorum_without(self.host.name)]
 
     def plan(self, context: Context) -> Departure:
-        return departure(context, self.host, force=self.force, delete_volumes=self.delete_volumes)
+        return departure(
+            context, self.host, force=self.force, delete_volumes=self.delete_volumes, inventory=self.inventory
+        )
 
     def impact(self, plan: Departure, context: Context) -> Impact:
         return Impact(applies=context.cluster, leaving=[plan.host.name], interrupted=plan.interrupted)

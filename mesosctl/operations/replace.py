@@ -37,7 +37,7 @@ class Replace(Operation[Succession, Outcome]):
     def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
         """`new` is NAME=ADDRESS. Raises UsageError."""
         self._removal = removal
-        self._name, self._address = _new_host(new, cluster, removal.host.name)
+        self._name, self._address = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
 
     def hosts(self, context: Context) -> Sequence[Host]:
         return self._removal.hosts(context)
@@ -105,18 +105,19 @@ class Replace(Operation[Succession, Outcome]):
 
     def _inventory(self, cluster: Cluster) -> bytes:
         old, force = self._removal.host, self._removal.force
+        text = self._removal.inventory or edit.read(cluster.path)
         if not cluster.has_host(self._name):
             free_id = learned.next_zookeeper_id(cluster)
             text = edit.with_successor(
-                cluster.path, old.name, self._name, self._address, keep=not force, zookeeper_id=free_id
+                cluster.path, old.name, self._name, self._address, keep=not force, zookeeper_id=free_id, data=text
             )
-        else:  # an interrupted run has added it
-            text = edit.without_host(cluster.path, old.name) if force else edit.read(cluster.path)
+        elif force:  # the operator or an interrupted run has added it
+            text = edit.without_host(cluster.path, old.name, text)
         return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
 
 
-def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
-    """Name and address. Raises UsageError."""
+def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> tuple[str, str]:
+    """Name and address. `was_swapped`: the file no longer lists the old host. Raises UsageError."""
     [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
     if (target.user, target.port) != ("root", 22):
         raise UsageError("the new host uses the SSH login of the old one", fix="specify only NAME=ADDRESS")
@@ -128,7 +129,7 @@ def _new_host(text: str, cluster: Cluster, old: str) -> tuple[str, str]:
     was_added = (
         taken == [(target.name, target.address)]
         and target.name != old
-        and remove.departure_marker(cluster, old).exists()
+        and (was_swapped or remove.departure_marker(cluster, old).exists())
     )
     if taken and not was_added:
         fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"

@@ -34,6 +34,7 @@ from mesosctl.resources.types import Block, Command, Directory, Packages, Resour
 from mesosctl.tasks import Stage, identity
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.record import cache, revision
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.tools import KEPT
 from mesosctl.text import host_list
@@ -91,6 +92,8 @@ class Reset(Operation[ResetPlan, Outcome]):
     def apply(self, plan: ResetPlan, context: Context) -> Outcome:
         report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)
         _note_kept_keys(report, plan.keep_access)
+        if context.is_whole and context.limit.stages is None and not report.failed:
+            cache.forget(context.cluster)
         return Outcome(report=report)
 
 
@@ -263,4 +266,5 @@ def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
             revert=f"rm -rf {STATE_DIR}",
         ),
         identity.removed(),
+        *revision.removed(),
     ]

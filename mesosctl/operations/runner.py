@@ -15,13 +15,15 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import naming
 from mesosctl.mask import Mask
 from mesosctl.model import Host, origins
+from mesosctl.operations import membership
 from mesosctl.operations.base import Operation, Outcome, P, Plan, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.dependents.rule import Dependents
-from mesosctl.operations.refusals import SafetyRefusal
+from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems.accepted import Accepted
 from mesosctl.report import HostReport, Report, new_run_id
 from mesosctl.tasks import settle
+from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority
 
 CONTINUE = "Completed steps stay in place. Run the command again to continue."
@@ -82,6 +84,7 @@ def _complete(operation: Operation[P, R], context: Context) -> Context:
     """Add what the hosts know to the inventory, provided that they are this cluster's."""
     context = context.completed()
     context.check_identity(may_shrink=operation.may_shrink)
+    cache.refresh(context.cluster, context.facts)
     has_new_hosts = not all(facts.enabled for facts in context.facts.values())
     if operation.shows_left_out and has_new_hosts:  # later, `check` and `validate` still say it
         for note in origins.notes(context.cluster.origins.left_out):
@@ -99,6 +102,8 @@ def _check(operation: Operation[P, R], plan: P, context: Context) -> Dependents:
     """Refuse a plan that would lose data, cannot work, or takes away what apps use. Returns those apps."""
     dependents = Dependents(context, operation.impact(plan, context), operation.lost())
     if plan.pending:
+        if any(change.installs for change in plan.changes):
+            refuse(membership.refusals(context, operation.lost()), context.accepted)
         operation.check(plan, context)
         for change in plan.changes:
             change.check()

@@ -16,16 +16,19 @@ from mesosctl.inventory import edit
 from mesosctl.model import MOVING, Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR, Vault
-from mesosctl.operations import workflow
+from mesosctl.operations import record, workflow
 from mesosctl.operations.backup import znodes
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition, planned, with_dry_run
 from mesosctl.operations.context import Context, expect
 from mesosctl.operations.dependents.before import LOST_AUTHORITY
+from mesosctl.operations.events import Events
 from mesosctl.operations.preconditions import all_hosts_selected, reachable
+from mesosctl.operations.refusals import refuse
 from mesosctl.resources.program import APPLY
 from mesosctl.security import vault
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
 from mesosctl.tasks.mesos.logins import is_generated
+from mesosctl.tasks.safety_checks import authority
 
 AGAIN = "then run this again: it continues where it stopped"
 FRAMEWORKS = "framework-authentication"
@@ -76,8 +79,7 @@ class Secure(Operation[SecurePlan, Rotated]):
             plan = planned(context.accepting(FRAMEWORKS), steps, "Make these changes?")
             return SecurePlan(**plan.fields())
         if self.change is SecureChange.ROTATE:
-            if cluster.vault and cluster.vault.is_recovering:  # it may lack the certificate of a host that was down
-                raise RefusedError("the recovery of the secrets is not finished", fix="run: mesosctl recover secrets")
+            refuse(authority.rotation_without_key(cluster))
             return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
         if is_running and cluster.distribution != "bundled":
@@ -154,6 +156,8 @@ def rotate(context: Context, *, pause: bool) -> Rotated:
             return Rotated(is_paused=True)
         stored = vault.advance(context.cluster)
     vault.finish(context.cluster)
+    quietly = replace(context, events=Events()).with_inventory(edit.read(context.cluster.path))
+    expect(quietly.execute([record.STEP], APPLY), AGAIN)
     return Rotated()
 
 

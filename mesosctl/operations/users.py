@@ -15,7 +15,7 @@ from mesosctl.logins import hash_password
 from mesosctl.marathon_model import absolute, well_formed
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.users import NAME, Level, UserRecord, Users, merge_users
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context
 from mesosctl.resources.program import APPLY
 from mesosctl.resources.types import Resource
@@ -58,16 +58,17 @@ class _ChangeUser(Operation[UserPlan, Outcome]):
             raise MesosctlError(
                 f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
             )
-        cluster = logins.with_users_of_servers(context.cluster, context.facts)
         _require_logins(context)
-        return self._revise(cluster, next((user for user in cluster.users if user.name == self.name), None))
+        previous = next((user for user in context.cluster.users if user.name == self.name), None)
+        return replace(self._revise(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
 
     def apply(self, plan: UserPlan, context: Context) -> Outcome:
-        cluster = logins.with_users_of_servers(context.cluster, context.facts)
-        cluster = replace(cluster, users=merge_users(cluster.users, [plan.user]))
+        cluster = replace(context.cluster, users=merge_users(context.cluster.users, [plan.user]))
         context.changing(f"user {self.name}")
-        users.keep(cluster)
-        return Outcome(report=context.with_cluster(cluster).execute([STEP], APPLY, final=True))
+        report = context.with_cluster(cluster).execute([STEP], APPLY, final=True)
+        if not report.interrupted:  # otherwise the servers say whether it has happened
+            users.keep(cluster)
+        return Outcome(report=report)
 
 
 @dataclass(kw_only=True)

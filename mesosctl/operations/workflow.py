@@ -45,7 +45,7 @@ def execute(run: Run, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) ->
     A step begins when all hosts have finished the one before, and the components' hooks work in between. `cluster` is
     the run's, completed for these steps.
     """
-    if cluster.keys != run.cluster.keys:
+    if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
     if mode.revert:
         for step in reversed(steps):

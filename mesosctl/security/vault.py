@@ -120,6 +120,11 @@ class Needed(NamedTuple):
     def is_for_server(self) -> bool:
         return self.holder == self.host.name
 
+    @property
+    def is_installed(self) -> bool:
+        """False for the ingress of a host whose system cannot run one."""
+        return self.holder != ingress_principal(self.host.name) or self.host.has(Role.INGRESS)
+
     def is_met_by(self, certified: Certified | None, until: datetime) -> bool:
         return bool(
             certified and certificates.same_names(certified.names, self.names) and certified.until >= until.timestamp()

@@ -60,14 +60,14 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     desired: list[Resource] = [_folder(superuser)]
     if login.name != superuser.name:
         desired.append(_folder(login))
-    operators = operator_keys(facts.ssh.operator_keys.get(login.name, ()), keys.operator_public, keys.replaced)
-    return [
-        *desired,
-        *_authorized(login, "operator", operators, facts),
-        *_authorized(superuser, "nodes", _node_keys(cluster), facts),
-        Block(path=KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster)),
-        *_private_half(cluster, host, facts),
-    ]
+    present = (*facts.ssh.operator_keys.get(login.name, ()), *keys.colleagues)
+    operators = operator_keys(present, keys.operator_public, keys.replaced)
+    desired += _authorized(login, "operator", operators, facts)
+    known_hosts = Block(path=KNOWN_HOSTS, name="nodes", content=_known_hosts(cluster))
+    if keys.leaves_node_key:
+        return [*desired, known_hosts]
+    of_nodes = _authorized(superuser, "nodes", _node_keys(cluster), facts)
+    return [*desired, *of_nodes, known_hosts, *_private_half(cluster, host, facts)]
 
 
 def operator_keys(present: Iterable[str], own: str, replaced: str) -> str:

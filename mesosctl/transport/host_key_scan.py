@@ -143,6 +143,12 @@ def _finding(
     )
 
 
+def verifiable(cluster: Cluster, hosts: Iterable[Host]) -> list[Host]:
+    """The hosts for which this machine has a key, or an authority. None is contacted."""
+    endpoints, trusted = Endpoints(cluster), TrustedKeys(ClusterState(cluster.state_dir).known_hosts)
+    return [host for host in hosts if (stored := trusted.stored(endpoints.of(host))).keys or stored.authorities]
+
+
 def store(cluster: Cluster, findings: Iterable[HostKeyScan]) -> None:
     """Store the keys that servers presented in the cluster's known_hosts, replacing older ones.
 

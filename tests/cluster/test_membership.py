@@ -147,10 +147,14 @@ def test_lists_keep_the_ids_in_any_order(cluster, workload):
     list_hosts(cluster, ["h4", "h1", "h2"], ["h1", "h2", "h4"])
     with workload.unharmed():
         assert sorted(cluster.changed("bootstrap", "--yes")) == [
-            f"{name} record of the cluster" for name in ("h1", "h2", "h4")
+            f"{name} record of {what}"
+            for name in ("h1", "h2", "h4")
+            for what in ("members and certificates", "the cluster")
         ]
     list_hosts(cluster, ["h2", "h4", "h1"], ["h4", "h2", "h1"])
-    ClusterState(load_inventory(cluster.inventory).state_dir).learned.unlink()  # only the hosts know the ids
+    state = ClusterState(load_inventory(cluster.inventory).state_dir)
+    for cached in (state.learned, state.record):  # only the hosts know the ids
+        cached.unlink()
     cluster.mesosctl("plan")
     assert ids(cluster, "h1", "h2", "h4") == [1, 2, 4]
 

@@ -143,8 +143,7 @@ def test_lost_secrets_are_recovered_from_the_hosts(cluster, workload):
     with workload.unharmed():
         for path in (state.secrets, state.authorities, state.password):
             path.unlink()
-        refused = cluster.mesosctl("bootstrap", "--limit", "h3", "--yes", expect=ExitCode.REFUSED)
-        assert "mesosctl recover secrets" in refused.stderr
+        assert cluster.changed("bootstrap", "--limit", "h3", "--yes") == []
         cluster.mesosctl("recover", "secrets", "--yes")
     assert before not in cluster.sh("h3", TRUSTED)
     cluster.mesosctl("plan")

@@ -86,6 +86,7 @@ def backup(
         raise UsageError("--no-stop applies only to volumes", fix="add --volumes or --volume APP")
     session = Session(inventory, RunOptions(ask_login=ask_login, ask_sudo=ask_sudo))
     replaces = bool(check_target(file))  # before the hosts are asked
+    session.catch_up()
     data = _cluster_data(session, dry_run=dry_run)
     loaded = read(inventory)
     try:

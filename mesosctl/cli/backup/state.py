@@ -20,8 +20,9 @@ from mesosctl.text import plural
 def state() -> None:
     """Move the inventory, keys and known hosts to another control machine.
 
-    Several operators can take turns: whoever has changed something exports, and the next one imports. A new machine
-    in place of a lost one needs only the last export or backup, and its passphrase.
+    Daily work needs only the inventory and SSH. To issue certificates, a machine needs the key of the cluster's
+    authority from an export, once for each rotation. A new machine in place of a lost one needs only the last export or
+    backup, and its passphrase.
     """
 
 
@@ -108,4 +109,8 @@ def import_(
     outcome.note(missing=[str(path) for path in absent])
     first = f"copy {', '.join(map(str, absent))}, which the inventory names, to this machine; then " if absent else ""
     click.echo(f"Wrote {plural(len(changes), 'file')}. Next: {first}mesosctl plan {target}")
+    if any(change.what == control_machine.OPERATOR_KEY for change in changes):
+        click.echo(
+            f"This machine logs in with the SSH key of {archive.by}. To get its own: mesosctl keys push {target}"
+        )
     return ExitCode.OK

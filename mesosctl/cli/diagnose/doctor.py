@@ -44,6 +44,7 @@ def doctor(inventory: Path, no_probe: bool, options: RunOptions) -> ExitCode:
     listed, but do not affect the exit code.
     """
     session = Session(inventory, options)
+    session.catch_up()
     with session.run("doctor") as run:
         result = examine(run, probe=not no_probe)
     if options.for_programs:

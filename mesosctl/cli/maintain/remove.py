@@ -9,9 +9,11 @@ from mesosctl.cli.common import RunOptions
 from mesosctl.cli.connection import host_session
 from mesosctl.cli.maintain.draining import departure_options, finish_departure, show_departed, show_departure
 from mesosctl.cli.output.transfer import meter
+from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Role
+from mesosctl.operations import membership
 from mesosctl.operations.remove import Remove, has_left_inventory, host_named
 from mesosctl.operations.replace import Replace, Succession
 
@@ -40,8 +42,14 @@ def remove(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, host):
         return finish_departure(session, host, "remove", yes=yes, dry_run=dry_run)
+    inventory = _relist(session, host)
     operation = Remove(
-        host_named(session.cluster, host), force=force, timeout=timeout, delete_volumes=delete_volumes, meter=meter
+        host_named(session.cluster, host),
+        force=force,
+        timeout=timeout,
+        delete_volumes=delete_volumes,
+        meter=meter,
+        inventory=inventory,
     )
     outcome.note(cluster=session.cluster.name, host=host)
     session.perform(operation, yes=yes, dry_run=dry_run, show=lambda plan: show_departure(plan, session))
@@ -89,8 +97,14 @@ def replace(
     session = host_session(connection, options)
     if has_left_inventory(session.cluster, old):
         return finish_departure(session, old, "replace", yes=yes, dry_run=dry_run)
+    inventory = _relist(session, old)
     removal = Remove(
-        host_named(session.cluster, old), force=force, timeout=timeout, delete_volumes=delete_volumes, meter=meter
+        host_named(session.cluster, old),
+        force=force,
+        timeout=timeout,
+        delete_volumes=delete_volumes,
+        meter=meter,
+        inventory=inventory,
     )
     operation = Replace(session.cluster, removal, new)
     outcome.note(cluster=session.cluster.name, host=old)
@@ -99,3 +113,16 @@ def replace(
         return ExitCode.CHANGES_PENDING
     show_departed(session.cluster, old, f"{done.plan.new.name} has replaced {old}")
     return ExitCode.OK
+
+
+def _relist(session: Session, name: str) -> bytes | None:
+    """If the host's line has already been deleted, continue with an inventory that has it, and return its text."""
+    record = None if session.cluster.has_host(name) else session.catch_up()
+    relisted = membership.relisted(session.cluster, record, name) if record else None
+    if not relisted:
+        return None
+    text, members = relisted
+    session.context = session.context.with_inventory(text)
+    for other in (member.name for member in members if member.name != name):
+        session.warn(f"note: {other} is still a member too, and will be listed again until: mesosctl remove {other}")
+    return text

@@ -98,9 +98,9 @@ def _verdict(cluster: Cluster, status: ClusterStatus) -> Iterator[str]:
             if members and members <= unknown:
                 description = Description("unknown", level="warning")
             yield f"{component.probe.title}: {_description(description, unasked)}"
-    for disaster in status.disasters:
-        yield f"{click.style(disaster.title, fg='red', bold=True)}: {disaster.text}"
-        yield f"  → {disaster.fix}"
+    for problem in (*status.disasters, *status.unlisted):
+        yield f"{click.style(problem.title, fg='red', bold=True)}: {problem.text}"
+        yield f"  → {problem.fix}"
     yield from app_lines(status)
     yield from certificate_lines(cluster, status)
     yield from versions.present(cluster, status.hosts)

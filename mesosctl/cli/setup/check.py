@@ -50,6 +50,7 @@ def check(inventory: Path, bundle: Path | None, fix: bool, dry_run: bool, yes: b
     a check. With --fix, --dry-run only shows the repairs.
     """
     session = Session(inventory, options, bundle=bundle)
+    session.catch_up()
     session.expect_question(answered=not fix or yes or dry_run)
     findings, facts = _look(session)
     if fix and (step := repair.step(session.cluster, facts, findings)):

@@ -80,6 +80,7 @@ def verify(
     if junit and not junit.absolute().parent.is_dir():
         raise UsageError(f"--junit: the folder {junit.parent} does not exist")
     session = Session(inventory, options)
+    session.catch_up()
     findings = _look(session, Role.AGENT if role == "slave" else Role(role) if role else None, words, folders)
     if not findings:
         raise MesosctlError(

@@ -84,6 +84,7 @@ class ClusterConnection(ClusterApis):
         if self._url and not self._via_ssh:
             return None
         from mesosctl.inventory.load import load_inventory
+        from mesosctl.model.state import ClusterState
 
         try:
             path = find_inventory(self._selection.inventory)
@@ -94,7 +95,13 @@ class ClusterConnection(ClusterApis):
                 "Marathon's address is missing, and there is no inventory",
                 fix="pass --marathon http://HOST:8080 or -i FILE, or set MESOSCTL_MARATHON",
             ) from None
-        return load_inventory(path, require_secrets=self._via_ssh)
+        cluster = load_inventory(path, require_secrets=self._via_ssh)
+        if cluster.vault and not self._ca_file and not ClusterState(cluster.state_dir).secrets.exists():
+            from mesosctl.inspection.catch_up import catch_up
+
+            if catch_up(cluster):
+                return load_inventory(path, require_secrets=self._via_ssh)
+        return cluster
 
     def require_inventory(self) -> Cluster:
         """Raises UsageError, which names what has selected a Marathon instead."""

@@ -22,6 +22,7 @@ from mesosctl.engine.lock import LocalLock, owner
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Cluster
+from mesosctl.model.record import read_cached
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
@@ -40,6 +41,7 @@ MAX_FILE = 1024 * 1024
 KEPT = ".before-import"
 """Suffix of the copy of a replaced file."""
 REVISIONS = ClusterState(Path()).revisions.name
+OPERATOR_KEY = "operator's key"
 INVENTORY = "inventory"
 """Its name among the revisions: each machine may call the file differently."""
 
@@ -115,6 +117,8 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
         yield f"files that it refers to: {', '.join(contents.files)}"
     keys = [name for name in contents.state if name.endswith("ed25519")]
     yield f"from {state_home() / contents.cluster}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
+    if loaded.cluster and loaded.cluster.vault and not loaded.cluster.vault.signer:
+        yield "not the key of the certificate authority, which this machine lacks: new hosts will get a new authority"
     if names := _user_names(contents):
         yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
     if others := named(inventory, loaded)[1]:
@@ -163,8 +167,13 @@ def changes(contents: Contents, inventory: Path, accepted: Collection[str] = ())
 
 def apply(files: Sequence[ImportedFile], contents: Contents) -> None:
     """Write the files. Each is whole at any time, so that an interrupted import can be run again. Raises OSError."""
-    with state_folder(ClusterState(state_home() / contents.cluster)):
+    state = ClusterState(state_home() / contents.cluster)
+    with state_folder(state):
+        if not (state.record.exists() or state.secrets.exists()):
+            write_private(state.imported, "")
         for change in files:
+            if change.path == state.operator_public:
+                write_private(state.borrowed_key, change.file.content)
             change.path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             if change.keeps:
                 keep_copy(change.path, KEPT)
@@ -281,11 +290,15 @@ def _state(contents: Contents, *, has_newer_hosts: bool) -> Iterator[ImportedFil
     state = ClusterState(state_home() / contents.cluster)
     theirs = dict(contents.state)
     revoked = {key_of(line) for line in _merged_lines(state.replaced_keys, _text(theirs, state.replaced_keys.name))}
+    if record := read_cached(state):
+        revoked.update(record.revoked_keys)
     for private, public, what in (
-        (state.operator_key, state.operator_public, "operator's key"),
+        (state.operator_key, state.operator_public, OPERATOR_KEY),
         (state.node_key, state.node_public, "nodes' key"),
     ):
         family = {name: theirs.pop(name) for name in list(theirs) if name.partition(".")[0] == private.name}
+        if private == state.operator_key and state.inventories.exists() and not private.exists():
+            continue  # this machine has reached the cluster without one, and need not borrow a colleague's
         yield from _ssh_key(private, public, family, revoked, what)
     for name, file in theirs.items():
         if name not in (state.secrets.name, state.authorities.name, state.password.name, REVISIONS):
@@ -356,6 +369,8 @@ def _described(name: str, added: list[str]) -> str:
         return "keys of the apps' secrets: new"
     if name == ClusterState(Path()).users.name:
         return "users: new"
+    if name == ClusterState(Path()).record.name:
+        return "the cluster's record: new"
     number = len(added)
     words = {
         "known_hosts": ("host key", "host keys"),

@@ -33,8 +33,8 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "agent-removed",
-        meaning="A host would lose the role `agent`, and its tasks would end. In a secured cluster, also an agent with "
-        "tasks that is missing from the inventory.",
+        meaning="A host would lose the role `agent`, and its tasks would end. Also an agent that is missing from "
+        "the inventory, if it has tasks or volumes or a colleague added it.",
         advice="`mesosctl drain HOST` first, or [`mesosctl remove HOST`](../hosts.md#remove-a-host).",
     ),
     declare(

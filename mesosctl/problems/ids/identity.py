@@ -31,8 +31,44 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "copied-inventory",
-        meaning="The inventory has a name that mesosctl generated, but none of that cluster's servers or hosts.",
-        advice="In a copy for another cluster, delete `name`. If all hosts were replaced, accept it.",
+        meaning="The inventory has the name of a cluster that this machine manages, but none of its servers or hosts.",
+        advice="In a copy for another cluster, delete or change `name`. If all hosts were replaced, accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "shared-secrets",
+        meaning="Two clusters use the same folder on this machine, or have the same authority and passwords.",
+        advice="[Rename one](../hosts.md#hosts-know-their-cluster), then run `secure --rotate` and `keys rotate` for "
+        "both.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "authority-key",
+        meaning="A host needs a certificate, and this machine lacks the key of the certificate authority.",
+        advice="[`state import`](../teams.md#a-colleague), or `recover secrets` if the key is lost.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "server-removed",
+        meaning="A host that runs ZooKeeper, a master or Marathon is missing from the inventory.",
+        advice="`mesosctl remove HOST`, or `replace`. It can only be accepted if the host is stopped or unreachable.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "old-inventory",
+        meaning="The inventory would undo a change of hosts or roles that was made from another control machine.",
+        advice="Get the current inventory, or accept it.",
+    ),
+    declare(
+        IdKind.REFUSAL,
+        "record-diverged",
+        meaning="The members were changed twice, each time while the servers that knew the other change were down.",
+        advice="List the hosts that should stay, then accept it.",
+    ),
+    declare(
+        IdKind.CAUSE,
+        "unlisted",
+        meaning="The leading master or a registered agent is missing from the inventory.",
     ),
     declare(
         IdKind.REFUSAL,

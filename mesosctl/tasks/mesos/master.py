@@ -112,6 +112,8 @@ if [ "$_standing" = leader ]; then
 	printf '%s\\n' "$_metrics" | metrics 'master/frameworks/[^/"]*/[^/"]*/subscribed'
 	tell slaves "$({packed(service.agents(cluster, host))})"
 	tell master_set_aside "$({packed(service.master_set_aside(cluster, host))})"
+elif [ -n "$_standing" ]; then
+	tell follows "$({service.leader(cluster, host)})"
 fi
 """
 

@@ -213,6 +213,12 @@ def standing(cluster: Cluster, host: Host) -> str:
     return f"{_get(flags, '/redirect', 'credentials')} | sed -n -e {sh(leader)} -e {sh(follower)}"
 
 
+def leader(cluster: Cluster, host: Host) -> str:
+    """A sh command that prints the address and port of the master that the host's master takes for the leader."""
+    location = sh(r"s|^[Ll]ocation: [a-z:]*//||p")
+    return f"{_get(master_flags(cluster, host), '/redirect', 'credentials')} | sed -n {location}"
+
+
 def master_address(cluster: Cluster, host: Host) -> str:
     """The URL of a host's master for clients and browsers."""
     return _address(master_flags(cluster, host))

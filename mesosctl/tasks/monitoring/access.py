@@ -91,7 +91,8 @@ def exporter_files(cluster: Cluster, host: Host) -> list[Resource]:
         return [FileReverted(path=path) for path in FILES]
     assert cluster.vault
     certified = cluster.vault.certified(host.name)
-    assert certified
+    if not certified:  # this machine cannot issue one, and a run that would install it is refused
+        return []
     contents = (*certified.identity, _web_configuration(cluster, {METRICS: password(cluster)}))
     return [
         File(path=path, content=content, mode="0640", group=USER, secret=True, reread_by=_READERS)

@@ -15,6 +15,7 @@ from mesosctl.problems import Problem
 from mesosctl.tasks import Effect
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks import (
     agents,
     authority,
@@ -55,6 +56,15 @@ def _first_secrets(survey: SurveyedRun) -> Iterable[Problem]:
     return authority.unseen(survey.cluster, survey.all_facts) if survey.facts and survey.servers is not None else ()
 
 
+def _certificates(survey: SurveyedRun) -> Iterable[Problem]:
+    """Commands that only report do not know the hosts' certificates until the cluster is recalled."""
+    vault = survey.cluster.vault
+    if not vault or vault.signer:
+        return ()
+    cluster = survey.cluster if survey.cluster.record else recalled(survey.cluster, survey.all_facts)
+    return authority.without_key(cluster, survey.facts)
+
+
 def _remaining_quorum(survey: SurveyedRun) -> Iterable[Problem]:
     return reset.refusals(survey.cluster, survey.hosts, survey.facts)
 
@@ -90,6 +100,7 @@ CHECKS = (
     *map(_of_component, COMPONENTS),
     SafetyCheck("ownership", _ownership, _SETUP | _SERVICES, needs=[Extra.OCCUPANTS]),
     SafetyCheck("first secrets", _first_secrets, stages("configure")),
+    SafetyCheck("certificates", _certificates, stages("configure", "ingress", "monitoring")),
     SafetyCheck("firewalls of the servers", firewall.refusals, stages("configure")),
     SafetyCheck("ZooKeeper's data", of_hosts(zookeeper_members.before_start), stages("zookeeper"), Effect.START),
     SafetyCheck("remaining quorum", _remaining_quorum, stages("zookeeper"), Effect.REMOVE),

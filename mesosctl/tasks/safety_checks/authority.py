@@ -3,16 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from datetime import UTC, datetime, timedelta
 
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import OBTAIN, Authority, Vault, authorities
-from mesosctl.problems import Problem
+from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, authorities
+from mesosctl.problems import Problem, Severity
+from mesosctl.security.vault import RENEWED, needed
 from mesosctl.tasks import identity
+from mesosctl.tasks.sections.ingress import Ingress
 
 CLUSTER_SECURED = "cluster-secured"
 CLUSTER_SECRETS = "cluster-secrets"
 HOST_AUTHORITY = "host-authority"
+AUTHORITY_KEY = "authority-key"
+_NO_KEY = "this machine does not have the key of the cluster's certificate authority"
+URGENT = timedelta(days=14)
+"""The renewal of a certificate that ends sooner than this cannot wait for another control machine."""
 
 Trusted = Mapping[str, Sequence[Authority]]
 """The authorities that each host trusts."""
@@ -81,6 +88,38 @@ def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:
             f"in a new cluster, start a server first. Otherwise {OBTAIN}",
             may_be_accepted=True,
         )
+
+
+def without_key(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
+    """Refuses a run that would have to issue certificates for these hosts, and cannot."""
+    if urgent := _beyond_this_machine(cluster, hosts, URGENT):
+        yield Problem(AUTHORITY_KEY, urgent, f"needs a new certificate, and {_NO_KEY}", OBTAIN_KEY)
+
+
+def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
+    """Warns of the renewals that have to wait for another control machine."""
+    if due := _beyond_this_machine(cluster, hosts, RENEWED):
+        what = f"its certificate is due for renewal, but {_NO_KEY}"
+        fix = "run `mesosctl bootstrap` on a machine that has it"
+        yield Problem(AUTHORITY_KEY, due, what, fix, severity=Severity.WARNING)
+
+
+def _beyond_this_machine(cluster: Cluster, hosts: Collection[str], margin: timedelta) -> tuple[str, ...]:
+    """The hosts that lack a certificate for so much longer, if this machine cannot issue any."""
+    vault, until = cluster.vault, datetime.now(UTC) + margin
+    if not vault or vault.signer:
+        return ()
+    needs = (need for need in needed(cluster, cluster.settings(Ingress).domains) if need.is_installed)
+    unmet = (need.host.name for need in needs if not need.is_met_by(vault.hosts.get(need.holder), until))
+    return tuple(name for name in dict.fromkeys(unmet) if name in hosts)
+
+
+def rotation_without_key(cluster: Cluster) -> Iterator[Problem]:
+    """Any machine can begin a rotation, but only one with the key of the new authority can continue it."""
+    vault = cluster.vault
+    if vault and len(vault.generations) > 1 and not vault.newest.authority.key:
+        what = "another control machine has begun a rotation, and has the key of the new certificate authority"
+        yield Problem(AUTHORITY_KEY, (), what, f"finish it there, or {OBTAIN_KEY}")
 
 
 def has_secrets(cluster: Cluster) -> bool:

@@ -1,9 +1,9 @@
 """Refuses hosts that belong to another cluster than the inventory's, and a control machine that is out of date.
 
-A cluster is identified by its servers, not by its name or a number. Every host names the ZooKeeper servers and masters
-that it works with, in its record and in the configuration that mesosctl has installed. Hosts that name a common server
-are one cluster. Servers change one at a time, so that holds in the middle of a change too, and no control machine has
-to remember anything. A host that names no server is new, or is left to the checks for software that others installed.
+A cluster is identified by the id in its record, not by its name. Hosts that an earlier release has set up have no id.
+But every host names the ZooKeeper servers and masters that it works with, and hosts that name a common server are one
+cluster. Servers change one at a time, so that holds in the middle of a change too. A host that names no server is new,
+or is left to the checks for software that others installed.
 """
 
 from __future__ import annotations
@@ -13,17 +13,16 @@ from dataclasses import dataclass, field
 
 from mesosctl.facts import Facts
 from mesosctl.facts.identity import addresses_in
-from mesosctl.model import Cluster, named_servers
-from mesosctl.model.state import ClusterState
+from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import identity
-from mesosctl.tasks.safety_checks import authority
+from mesosctl.tasks.record import recall
+from mesosctl.tasks.safety_checks import authority, state_folder
 from mesosctl.text import some
 
 OTHER_CLUSTER = "other-cluster"
 CLUSTER_NAME = "cluster-name"
-COPIED_INVENTORY = "copied-inventory"
 MOVE = "check the inventory and the addresses in it. To move a host, first remove it from its cluster (mesosctl remove)"
 
 
@@ -53,9 +52,10 @@ def refusals(
         accepted = accepted.waiving(authority.CLUSTER_SECURED)
     for kind in (
         (_refuse_group(cluster, group, facts) for group in foreign),
+        _other_ids(cluster, members),
         _other_members(cluster, members, names, may_shrink=may_shrink),
         _other_names(cluster, members),
-        _copied_inventory(cluster, members),
+        state_folder.refusals(cluster, members),
         authority.refusals(cluster, {name: host_facts.identity.authorities for name, host_facts in members.items()}),
     ):
         if left := [refusal for refusal in kind if not accepted.covers(refusal)]:
@@ -100,7 +100,10 @@ def _foreign_groups(cluster: Cluster, facts: Mapping[str, Facts], names: Mapping
     declared = {host.name for host in identity.servers(cluster)}
     listed = [group for group in groups if any(cluster.has_host(server) for server in group.servers)]
     own = max(listed, key=lambda group: (len(group.servers & declared), len(group.hosts)), default=None)
-    return [group for group in groups if group is not own]
+    # A host that was down while all servers were replaced names none of the present ones, but has their id.
+    recorded = {copy.id for copy in recall.on_servers(cluster, facts)}
+    others = (group for group in groups if group is not own)
+    return [group for group in others if not all(_id_of(facts[name]) in recorded for name in group.hosts)]
 
 
 def _outsiders(cluster: Cluster) -> set[str]:
@@ -134,6 +137,19 @@ def _refuse_group(cluster: Cluster, group: _Group, facts: Mapping[str, Facts]) -
     return Problem(OTHER_CLUSTER, tuple(group.hosts), what, MOVE, may_be_accepted=True)
 
 
+def _id_of(facts: Facts) -> str:
+    known = facts.record.copy or facts.identity.record
+    return known.id if known else ""
+
+
+def _other_ids(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
+    """Two clusters may have, or may have had, servers at the same addresses."""
+    own = cluster.record.id if cluster.record else ""
+    if own and (strangers := tuple(name for name, host in facts.items() if _id_of(host) not in ("", own))):
+        what = f"belongs to another cluster, whose id is {_id_of(facts[strangers[0]])[:8]} instead of {own[:8]}"
+        yield Problem(OTHER_CLUSTER, strangers, what, MOVE, may_be_accepted=True)
+
+
 def _other_members(
     cluster: Cluster, facts: Mapping[str, Facts], names: Mapping[str, str], *, may_shrink: bool
 ) -> Iterator[Problem]:
@@ -164,21 +180,5 @@ def _other_names(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
             tuple(host for host, name in recorded.items() if name == other),
             f"belongs to the cluster {other}, but the inventory describes {cluster.name}",
             fix,
-            may_be_accepted=True,
-        )
-
-
-def _copied_inventory(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:
-    """A name that mesosctl wrote into an inventory is easily copied with the file, and the secrets would go with it."""
-    known = named_servers.read(ClusterState(cluster.state_dir))
-    is_member = any(host_facts.identity.record for host_facts in facts.values())
-    if known and facts and not is_member and not known & named_servers.of(cluster):
-        yield Problem(
-            COPIED_INVENTORY,
-            (),
-            f"{cluster.name} is the name of a cluster with other servers ({some(sorted(known), 'servers')}), "
-            "whose passwords and keys these hosts would get",
-            "if this inventory is a copy for another cluster, delete its `name`. If these hosts replace all of those, "
-            "it is the same cluster",
             may_be_accepted=True,
         )

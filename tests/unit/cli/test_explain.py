@@ -99,7 +99,8 @@ def test_a_problem_is_accepted_by_its_id_or_an_alias(typed, raised, is_accepted)
 def test_a_refusal_is_explained_with_its_remedy_and_without_markup():
     assert output("agent-removed") == (
         "Safety checks Why it is refused: A host would lose the role `agent`, and its tasks would end. "
-        "In a secured cluster, also an agent with tasks that is missing from the inventory. "
+        "Also an "
+        "agent that is missing from the inventory, if it has tasks or volumes or a colleague added it. "
         "What to do: `mesosctl drain HOST` first, or `mesosctl remove HOST`."
     )
 

@@ -65,7 +65,7 @@ def test_the_first_bootstrap_writes_the_name_so_that_the_file_can_move(mesosctl)
     moved = load_inventory(FILE.rename("moved.yaml"))
     assert (moved.state_dir, moved.vault) == (before.state_dir, bootstrapped.vault)
     FILE.write_text(LISTS)
-    assert load_inventory(FILE).state_dir != before.state_dir
+    assert load_inventory(FILE).state_dir == before.state_dir
 
 
 def test_a_bootstrap_that_reaches_no_host_leaves_the_inventory_alone(mesosctl, hosts):
@@ -97,7 +97,7 @@ def test_an_inventory_that_cannot_be_written_keeps_its_derived_name(mesosctl, mo
 def test_a_process_that_comes_second_does_not_rename_the_cluster(mesosctl):
     first = load_inventory(FILE)
     naming.claim(first)
-    second = read_bytes(LISTS.encode(), FILE).cluster
+    second = read_bytes(LISTS.replace("192.0.2.1", "192.0.2.3").encode(), FILE).cluster
     assert naming.claim(second) == ""
     assert load_inventory(FILE).name == first.name != second.name
 

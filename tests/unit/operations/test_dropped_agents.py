@@ -1,4 +1,4 @@
-"""What `bootstrap` does with an agent that the masters know, and that was deleted from the inventory."""
+"""What `bootstrap` does with an agent that was deleted from the inventory, and that only the masters reach."""
 
 from unittest.mock import Mock
 
@@ -7,16 +7,17 @@ import pytest
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
-from mesosctl.operations import agent_logins
+from mesosctl.model.record import Member
+from mesosctl.tasks.record import members
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 ADDRESS = "192.0.2.99"
-NOTE = f"The inventory has no agent at {ADDRESS}"
+NOTE = "The inventory no longer has a9"
 
 
 def agent(name, *, connected=True):
-    return Agent(id=name, hostname=name, endpoint=f"{ADDRESS}:5051", deactivated=False, state="", connected=connected)
+    return Agent(id=name, hostname=name, endpoint=f"{name}:5051", deactivated=False, state="", connected=connected)
 
 
 @pytest.fixture
@@ -36,7 +37,8 @@ def master(hosts, monkeypatch):
     leader.agents.return_value = [agent("a1"), agent("a9")]
     leader.tasks.return_value = [Mock(id="web.1", agent_id="a1"), Mock(id="db.1", agent_id="a9")]
     monkeypatch.setattr(ClusterApis, "master", lambda apis: leader)
-    monkeypatch.setattr(agent_logins, "dropped_agents", lambda context: [ADDRESS])
+    monkeypatch.setattr(members, "unlisted", lambda *_: [Member(name="a9", address=ADDRESS, roles=("agent",))])
+    hosts["a9"].is_up = False
     return leader
 
 

@@ -219,10 +219,11 @@ def test_an_agent_that_joins_alone_is_unknown_to_the_others(
     assert ("mesosctl bootstrap --limit prepare" in mesosctl(line).err) is is_warned
 
 
-def test_servers_outside_of_the_limit_are_surveyed_but_not_locked(mesosctl, hosts):
+def test_servers_outside_of_the_limit_are_surveyed_and_get_only_the_record(mesosctl, hosts):
     hosts["m1"].lock = "other"
     mesosctl("bootstrap -y --limit a1")
-    assert (set(hosts.gathered), set(hosts.written)) == ({"m1", "m2", "m3", "a1"}, {"a1"})
+    assert set(hosts.gathered) == {"m1", "m2", "m3", "a1"}
+    assert (hosts["m1"].resources, list(hosts["m2"].resources)) == ({}, ["record of members and certificates"])
 
 
 @pytest.mark.parametrize(

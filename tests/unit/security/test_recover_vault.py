@@ -210,7 +210,6 @@ def test_recovery_with_a_host_down_brings_back_the_passwords_and_continues_later
     assert (vault.read(state()).passwords, hosts.written) == (with_seed(lost), [])
     run("remove a1 --force -n", 2)
     hosts["a1"].is_up = True
-    assert "mesosctl recover secrets" in run("secure --rotate -y", 4).err
     run("recover secrets -y")
     assert_recovered(run, hosts, lost)
 

@@ -1,0 +1,44 @@
+"""Finds a leading master, and registered agents, that the inventory lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.identity import addresses_in
+from mesosctl.model import Cluster, Role
+from mesosctl.model.record import read_cached
+from mesosctl.model.state import ClusterState
+from mesosctl.problems import Problem
+from mesosctl.tasks.common import agent_hostname
+from mesosctl.tasks.mesos.configuration import master_flags
+from mesosctl.tasks.mesos.master import unpacked_agents
+
+
+def problems(cluster: Cluster, answers: Mapping[str, PrintedValues]) -> Iterator[Problem]:
+    """`answers` are those of the hosts to the questions of `status`."""
+    listed = {alias for host in cluster.hosts for alias in (host.name, host.address)}
+    listed.update(master_flags(cluster, host)["hostname"] for host in cluster.with_role(Role.MASTER))
+    listed.update(agent_hostname(cluster, host) for host in cluster.with_role(Role.AGENT))
+    leaders = {address for answer in answers.values() for address in addresses_in(answer.first("follows"))}
+    for address in sorted(leaders - listed):
+        yield _problem(cluster, [address], "the leading master")
+    for answer in answers.values():
+        for agent in unpacked_agents(answer.first("slaves")):
+            aliases = [str(agent.get("hostname")), *addresses_in(str(agent.get("pid", "")))]
+            if agent.get("active", True) and listed.isdisjoint(aliases):
+                yield _problem(cluster, aliases, "a registered agent")
+
+
+def _problem(cluster: Cluster, aliases: list[str], what: str) -> Problem:
+    record = read_cached(ClusterState(cluster.state_dir))
+    known = [member.name for member in (record.members if record else ()) if {member.name, member.address} & {*aliases}]
+    name = known[0] if known else aliases[0]
+    way_out = "To take the host out" if known else "To take the host out, list it, run `mesosctl bootstrap`, and then"
+    return Problem(
+        "unlisted",
+        (name,),
+        f"{name} is {what}, but the inventory does not list it",
+        f"if this inventory is out of date, get the current one. {way_out}: mesosctl remove {name}",
+        title="missing from the inventory",
+    )

@@ -1,0 +1,84 @@
+"""Holds an operation's inventory against the recorded members, and asks the hosts that it lacks."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.inventory import edit
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.record import Member, Record
+from mesosctl.model.state import ClusterState
+from mesosctl.operations.context import Context
+from mesosctl.problems import Problem
+from mesosctl.tasks.record import members
+from mesosctl.tasks.safety_checks import membership
+from mesosctl.text import host_list, some
+
+
+def refusals(context: Context, leaving: Collection[str]) -> list[Problem]:
+    """`leaving` are the hosts that the operation itself gives up."""
+    cluster = context.cluster
+    unlisted = members.unlisted(cluster, context.facts)
+    leaving = {*leaving, *(member.name for member in unlisted if _is_half_removed(cluster, member))}
+    unlisted = [member for member in unlisted if member.name not in leaving]
+    facts = _facts_of(context, [members.as_host(cluster, member) for member in unlisted])
+    problems = list(membership.refusals(cluster, context.facts, facts, leaving))
+    judged = {*facts, *(host for problem in problems for host in problem.hosts)}
+    silent = [member for member in unlisted if Role.AGENT in member.roles and member.name not in judged]
+    return [*problems, *_with_tasks(context, silent)]
+
+
+def announce(context: Context) -> None:
+    """Say which members a bootstrap drops."""
+    if dropped := [member.name for member in members.unlisted(context.cluster, context.facts)]:
+        effect = "the cluster will refuse it" if context.cluster.vault else "it will no longer be managed"
+        context.events.say(f"The inventory no longer has {host_list(dropped, 60)}; {effect}.")
+
+
+def relisted(cluster: Cluster, record: Record, name: str) -> tuple[bytes, list[Member]] | None:
+    """The text of the inventory with the members that were deleted from it, and those members; None unless this host
+    is one of them. All of them come back, because hosts leave one at a time. Raises RefusedError."""
+    cluster = replace(cluster, record=record)
+    unlisted = [member for member in members.unlisted(cluster, {}) if not _is_half_removed(cluster, member)]
+    if all(member.name != name for member in unlisted):
+        return None
+    text = edit.read(cluster.path)
+    for member in unlisted:
+        text = edit.with_member(cluster.path, text, member)
+    return text, unlisted
+
+
+def _is_half_removed(cluster: Cluster, member: Member) -> bool:
+    return ClusterState(cluster.state_dir).departure_marker(member.name).exists()
+
+
+def _facts_of(context: Context, hosts: Sequence[Host]) -> dict[str, Facts]:
+    if not hosts:
+        return {}
+    # A transport of its own: another machine may have taken the name of one of these hosts.
+    with context.on(*hosts).run(transport=context.connect(context.cluster)) as run:
+        run.gather()
+    return run.facts
+
+
+def _with_tasks(context: Context, silent: Sequence[Member]) -> Iterator[Problem]:
+    """An agent that SSH does not reach may still be connected to the masters. A dead one has nothing to lose."""
+    if not silent:
+        return
+    from mesosctl.clients.master import agent_of  # most runs ask no API
+
+    try:
+        with context.apis() as apis:
+            agents, tasks = apis.master().agents(), apis.master().tasks()
+    except MesosctlError:
+        return  # this run may be what repairs the masters
+    for member in silent:
+        agent = agent_of(members.as_host(context.cluster, member), agents)
+        if not agent or not (agent.connected or agent.deactivated):  # a draining agent is reported as inactive
+            continue
+        if running := [task.id for task in tasks if task.agent_id == agent.id]:
+            reason = f"These tasks would keep running outside the cluster: {some(running, 'tasks')}"
+            yield membership.removed(context.cluster, member, reason)

@@ -1,0 +1,80 @@
+"""Stores the next revision of the cluster's record on the servers, before a run changes anything else."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+
+from mesosctl.engine import lock
+from mesosctl.engine.run import Run
+from mesosctl.engine.stage import StageRun
+from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host
+from mesosctl.model.record import Author, Record
+from mesosctl.report import HostFailure
+from mesosctl.resources.program import Mode
+from mesosctl.resources.types import Resource
+from mesosctl.tasks import Stage, identity, resources_of
+from mesosctl.tasks.record import cache, revision
+
+STAGE = Stage("record", "The cluster's record on its servers", ())
+_IDENTITY = replace(STAGE, components=("identity",))
+STEP = Step(_IDENTITY, partial(resources_of, _IDENTITY))
+"""For a run that only brings the record up to date."""
+
+
+def next_revision(
+    cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], *, write: bool
+) -> Record | None:
+    """The record for a run that applies these components; None if they do not concern it."""
+    if not cluster.record or not (configures(components) or ("ssh_keys" in components and cluster.record.revision)):
+        return None
+    now = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime())
+    author = Author(user=lock.owner(), machine=cache.machine(cluster, create=write), time=now)
+    return revision.revised(cluster, facts, author, configures=configures(components))
+
+
+def configures(components: Collection[str]) -> bool:
+    """Whether they make hosts members of the cluster."""
+    return "identity" in components
+
+
+def store(run: Run, cluster: Cluster, facts: Mapping[str, Facts], components: Collection[str], mode: Mode) -> Cluster:
+    """Give the next revision to all servers that have `facts`, also outside the run. Returns the cluster with it.
+
+    Raises MesosctlError if servers answer and none takes it: other control machines would undo the run's changes.
+    """
+    servers = [host for host in identity.servers(cluster) if host.name in facts]
+    record = next_revision(cluster, facts, components, write=mode.write) if servers else None
+    if not record:
+        return cluster
+
+    def needs(hosts: Sequence[Host]) -> dict[str, list[Resource]]:
+        return {
+            host.name: revision.resources(cluster, record, host, facts[host.name], configures=configures(components))
+            for host in hosts
+        }
+
+    failures: dict[str, HostFailure] = {}
+    outside = [host for host in servers if host.name not in run.report.hosts]
+    if mode.write and outside:
+        with run.aside(outside) as other_run:
+            failures |= _take(other_run, needs(outside), mode)
+    failures |= _take(run, needs([cluster.host(host.name) for host in run.alive]), mode)
+    if mode.write:
+        if all(host.name in failures for host in servers):
+            name, failure = servers[0].name, failures[servers[0].name]
+            what = f"the cluster's record cannot be stored: {failure.cause}: {failure.message}"
+            raise MesosctlError(what, where=name, fix=failure.fix or "run this again")
+        cache.keep(cluster, record)
+    return replace(cluster, record=record)
+
+
+def _take(run: Run, resources: Mapping[str, list[Resource]], mode: Mode) -> Mapping[str, HostFailure]:
+    if any(resources.values()):
+        StageRun(run=run, name=STAGE.name, resources=resources, mode=mode, last=False).take()
+    return run.report.failures

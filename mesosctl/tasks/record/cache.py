@@ -1,0 +1,97 @@
+"""The control machine's copy of what the cluster remembers. All functions raise MesosctlError."""
+
+from __future__ import annotations
+
+import os
+import re
+import secrets
+from collections.abc import Mapping
+from dataclasses import replace
+from pathlib import Path
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, learned, named_servers
+from mesosctl.model.known_hosts import KnownHosts, known_name
+from mesosctl.model.record import Record, diverged, format_record, merge_records, read_cached
+from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.private_files import state_folder, write_private
+from mesosctl.security import users, vault
+from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.record import recall
+
+
+def refresh(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    """Keep what the servers of a recalled cluster have now, and nothing that a run only plans."""
+    if not recall.on_servers(cluster, facts):
+        return
+    state, copies = ClusterState(cluster.state_dir), recall.copies(cluster, facts)
+    if not diverged(copies):  # the cached copy may be the only evidence of that
+        keep(cluster, max(copies, key=lambda copy: (len(copy.changes), copy.revision)))
+    users.keep(logins.with_users_of_servers(cluster, facts))
+    trusted = {authority for host in facts.values() for authority in host.identity.authorities}
+    if cluster.vault and (not trusted or trusted & set(cluster.vault.authorities)):
+        with state_folder(state):
+            stored = vault.read(state)
+            current = recall.current_vault(cluster, stored, facts)
+            if current and current != stored:
+                vault.write(state, current)
+
+
+def keep(cluster: Cluster, record: Record) -> None:
+    """Keep a revision that a server has, and trust the hosts that it vouches for."""
+    state = ClusterState(cluster.state_dir)
+    with state_folder(state):
+        if read_cached(state) != record:
+            write_private(state.learned, learned.as_text(record.learned))
+            write_private(state.record, f"{format_record(record)}\n")
+        _add_lines(state.known_hosts, _unknown_keys(record, KnownHosts(state.known_hosts)))
+        _add_lines(state.inventories, [os.path.realpath(cluster.path)])
+        state.imported.unlink(missing_ok=True)
+
+
+def under_recorded_name(cluster: Cluster, facts: Mapping[str, Facts]) -> Cluster | None:
+    """For an inventory without a name that lists exactly the servers of a cluster: the same with that one's name and
+    folder. Once the record is kept there, reading the inventory finds the name."""
+    found = recall.on_servers(cluster, facts) if cluster.origins.is_unnamed else []
+    record = merge_records(found) if found else None
+    if not record or record.name == cluster.name or record.routes != named_servers.of(cluster):
+        return None
+    if not re.fullmatch(r"\w[\w.-]*", record.name):
+        return None
+    state = ClusterState(cluster.state_dir.with_name(record.name))
+    cached = read_cached(state)
+    is_available = cached.id == record.id if cached else not state.secrets.exists()
+    return replace(cluster, name=record.name, state_dir=state.folder) if is_available else None
+
+
+def forget(cluster: Cluster) -> None:
+    """After a reset of all hosts the name is free for another cluster."""
+    state = ClusterState(cluster.state_dir)
+    with state_folder(state):
+        state.record.unlink(missing_ok=True)
+
+
+def machine(cluster: Cluster, *, create: bool = False) -> str:
+    """This machine's token for `Author.machine`; "" if it has never changed the record."""
+    state = ClusterState(cluster.state_dir)
+    if create and not lines_of(state.machine):
+        with state_folder(state):
+            write_private(state.machine, f"{secrets.token_hex(8)}\n")
+    return "".join(lines_of(state.machine))
+
+
+def _unknown_keys(record: Record, known: KnownHosts) -> list[str]:
+    """Lines for known_hosts. A key that this machine already has for a host is never replaced."""
+    lines = []
+    for member in record.members:
+        names = dict.fromkeys((member.address, member.name))
+        port = int(member.settings.get("ssh", {}).get("port", 22))
+        if not any(known.entries(name, port) for name in names):
+            lines += [f"{','.join(known_name(name, port) for name in names)} {key}" for key in member.host_keys]
+    return lines
+
+
+def _add_lines(path: Path, lines: list[str]) -> None:
+    present = lines_of(path)
+    if added := [line for line in lines if line not in present]:
+        write_private(path, "".join(f"{line}\n" for line in (*present, *added)))

@@ -1,0 +1,108 @@
+"""The record as a run leaves it, and the resources that store it on the servers.
+
+The files are not in a host's manifest, so neither a rollback nor an earlier release brings back an older state.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.record import Author, Record, format_record
+from mesosctl.model.state import ClusterState, lines_of
+from mesosctl.model.vault import Issued, Vault, fingerprint
+from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.types import Command, Resource
+from mesosctl.security import vault
+from mesosctl.tasks import identity
+from mesosctl.tasks.record import members, recall
+from mesosctl.tasks.ssh_keys import key_of
+from mesosctl.templates.filters import sh
+
+RECORD, PASSWORDS = f"{STATE_DIR}/record.json", f"{STATE_DIR}/passwords.json"
+NAMES = {RECORD: "record of members and certificates", PASSWORDS: "passwords for other control machines"}
+_OVERTAKEN = "another run has changed the cluster since this one began; run it again"
+
+
+def revised(cluster: Cluster, facts: Mapping[str, Facts], author: Author, *, configures: bool) -> Record:
+    """The next revision of a recalled cluster's record, or the present one if nothing changes.
+
+    Members and certificates only change in a run that `configures` hosts from the inventory.
+    """
+    record = cluster.record
+    assert record
+    revoked_keys = {*record.revoked_keys, *map(key_of, lines_of(ClusterState(cluster.state_dir).replaced_keys))}
+    record = replace(record, revoked_keys=tuple(sorted(revoked_keys)))
+    if configures:
+        record = replace(
+            record,
+            name=cluster.name,
+            members=members.declared(cluster, record, facts),
+            changes=(*record.changes, *members.changes(cluster, record, author)),
+            learned=cluster.origins.learned,
+        )
+    if configures and cluster.vault:
+        record = replace(record, issued=tuple(sorted(_issued(cluster.vault, facts))), revoked=cluster.vault.revoked)
+    latest = [copy for copy in recall.copies(cluster, facts) if copy.revision == record.revision]
+    is_stored = latest and all(copy == record for copy in latest)
+    return record if is_stored else replace(record, revision=record.revision + 1)
+
+
+def resources(cluster: Cluster, record: Record, host: Host, facts: Facts, *, configures: bool) -> list[Resource]:
+    """What a host needs to have this revision; nothing if it has it. A host that is no server any more loses it."""
+    is_server, present = bool(host.roles & identity.SERVERS), facts.record
+    desired: list[Resource] = []
+    # ZooKeeper's servers have no use for the operators' password, so they only keep it if there is no master.
+    keeps_passwords = host.has(Role.MASTER) or (is_server and not cluster.with_role(Role.MASTER))
+    passwords = vault.for_masters(cluster.vault) if cluster.vault and keeps_passwords else ""
+    if is_server and present.copy != record:
+        desired.append(_stored(RECORD, format_record(record), _unless_overtaken(present.copy, record)))
+    elif configures and present.copy and not is_server:
+        desired.append(_deleted(RECORD))
+    if configures and present.passwords != passwords:
+        desired.append(_stored(PASSWORDS, passwords) if passwords else _deleted(PASSWORDS))
+    return desired
+
+
+def removed() -> list[Resource]:
+    """For `reset`."""
+    return [
+        Command(name=name, check=f"[ -e {path} ]", apply="false", revert=f"rm -f {path}")
+        for path, name in NAMES.items()
+    ]
+
+
+def _issued(secrets: Vault, facts: Mapping[str, Facts]) -> Iterator[Issued]:
+    """Every run prepares a certificate for a host that it has not asked, and installs none. Only one is noted."""
+    valid = [authority.fingerprint for authority in secrets.authorities]
+    kept = {entry.fingerprint: entry for entry in secrets.issued if entry.authority in valid}
+    served = {entry.holder for entry in kept.values() if entry.authority == valid[0]}
+    yield from kept.values()
+    for holder, certified in secrets.hosts.items():
+        own = fingerprint(certified.identity.certificate)
+        if own not in kept and (holder.rpartition("@")[2] in facts or holder not in served):
+            yield Issued(holder, own, valid[0])
+
+
+def _stored(path: str, line: str, guard: str = "") -> Command:
+    digest = hashlib.sha256(f"{line}\n".encode()).hexdigest()
+    return Command(
+        name=NAMES[path],
+        check=f"echo '{digest}  {path}' | sha256sum -c --status -",
+        apply=f"{guard}printf '%s\\n' {sh(line)} >{path}.new && sync {path}.new && mv {path}.new {path}",
+    )
+
+
+def _deleted(path: str) -> Command:
+    return Command(name=NAMES[path], check=f"[ ! -e {path} ]", apply=f"rm -f {path}")
+
+
+def _unless_overtaken(seen: Record | None, new: Record) -> str:
+    """Servers outside --limit are only locked for the writing, so another run may have come in between."""
+    if not seen or seen.id != new.id:
+        return ""
+    highest = f"""$(grep -o '"revision":[0-9]*' {RECORD} | cut -d: -f2 | sort -n | tail -n 1)"""
+    return f'[ "{highest}" -lt {new.revision} ] || {{ echo {sh(_OVERTAKEN)}; exit 1; }}\n'

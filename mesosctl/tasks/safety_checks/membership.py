@@ -1,0 +1,95 @@
+"""Refuses an inventory that would drop a member which is still at work, or take back a colleague's change."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping
+from dataclasses import replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Role
+from mesosctl.model.record import SERVER_ROLES, Member, Record, diverged
+from mesosctl.problems import Problem
+from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.record import cache, members, recall
+from mesosctl.text import some
+
+AGENT_REMOVED = "agent-removed"
+SERVER_REMOVED = "server-removed"
+OLD_INVENTORY = "old-inventory"
+RECORD_DIVERGED = "record-diverged"
+
+
+def refusals(
+    cluster: Cluster, facts: Mapping[str, Facts], of_unlisted: Mapping[str, Facts], leaving: Collection[str] = ()
+) -> Iterator[Problem]:
+    """`of_unlisted` has the facts of the unlisted members that answered. `leaving` are being removed properly."""
+    if not cluster.record or not any(host.identity.record or host.enabled for host in facts.values()):
+        return  # nothing is installed yet, or any more
+    heads = diverged(recall.copies(cluster, facts))
+    if heads:
+        yield _diverged(heads)
+    undone = [] if heads else members.undone(cluster, cluster.record, facts, cache.machine(cluster))
+    by_others = {change.address: change for change in undone if change.name not in leaving}
+    for member in members.unlisted(cluster, facts):
+        if member.name in leaving:
+            continue
+        change = by_others.pop(member.address, None)
+        work, may_be_accepted = _work(member, of_unlisted.get(member.name), cluster.record.id)
+        if work or change:
+            reasons = ". ".join(filter(None, (work, str(change or ""))))
+            is_lost = member.name not in of_unlisted
+            yield replace(removed(cluster, member, reasons, is_lost=is_lost), may_be_accepted=may_be_accepted)
+    for change in by_others.values():
+        what = f"{change}, and this inventory would undo that"
+        fix = "get the current inventory, for example with `git pull`"
+        yield Problem(OLD_INVENTORY, (change.name,), what, fix, may_be_accepted=True)
+
+
+def removed(cluster: Cluster, member: Member, reason: str, *, is_lost: bool = False) -> Problem:
+    """The refusal for a member that was deleted from the inventory."""
+    recorded = cluster.record.roles if cluster.record else {}
+    new = [host for host in cluster.hosts if host.address not in recorded and host.roles >= set(member.roles)]
+    command = f"mesosctl remove {member.name}"
+    if new and cluster.record and cluster.record.revision:  # before that, every host seems new
+        successor = "=".join(dict.fromkeys((new[0].name, new[0].address)))
+        command = f"mesosctl replace {member.name} {successor}"
+    fix = f"if this inventory is out of date, get the current one. To take the host out: {command}"
+    if is_lost:
+        fix += f". If it is permanently lost: {command} --force"
+    return Problem(
+        SERVER_REMOVED if member.is_server else AGENT_REMOVED,
+        (member.name,),
+        f"is a member of the cluster, but is missing from the inventory. {reason}",
+        fix,
+        may_be_accepted=True,
+    )
+
+
+def _work(member: Member, facts: Facts | None, cluster_id: str) -> tuple[str, bool]:
+    """Why a member cannot simply be forgotten, and whether the operator may decide otherwise."""
+    if facts is None:
+        return ("It cannot be reached, and its servers may still run" if member.is_server else ""), True
+    if facts.identity.record and facts.identity.record.id not in ("", cluster_id):
+        return "", True  # it works for another cluster now
+    # A stopped service is still enabled, and would come back with the next reboot.
+    services = [part.service for part in COMPONENTS if part.role in SERVER_ROLES and part.service in facts.enabled]
+    if services:
+        is_stopped = facts.init == "systemd" and facts.running.isdisjoint(services)
+        return f"It still has {', '.join(services)}, which could take the lead after it is cut off", is_stopped
+    if Role.AGENT in member.roles and facts.mesos.tasks:
+        return f"These tasks would keep running outside the cluster: {some(facts.mesos.tasks, 'tasks')}", True
+    if Role.AGENT in member.roles and facts.mesos.volume_paths:
+        return f"Apps would lose these volumes: {some(facts.mesos.volume_paths, 'volumes')}", True
+    return "", True
+
+
+def _diverged(heads: Collection[Record]) -> Problem:
+    common = set.intersection(*(set(head.changes) for head in heads))
+    sides = (some([str(change) for change in head.changes if change not in common], "changes") for head in heads)
+    return Problem(
+        RECORD_DIVERGED,
+        (),
+        f"the members were changed while different servers were down: {'; meanwhile '.join(sides)}",
+        "make the inventory list exactly the hosts that should stay, and accept this. The revocations of both stay",
+        may_be_accepted=True,
+    )

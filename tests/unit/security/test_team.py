@@ -1,0 +1,227 @@
+"""A team and its CI share an inventory, and the cluster's record keeps them from undoing each other's work."""
+
+import shutil
+from dataclasses import replace
+from datetime import timedelta
+
+import pytest
+
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.model.vault import fingerprint
+from mesosctl.security import vault
+from mesosctl.tasks.record.revision import NAMES, PASSWORDS, RECORD
+from tests.unit.team import CONF, OPERATORS, SERVERS, Team, inventory
+
+GROWN = inventory(("a1", "a2"))
+STAGING = inventory(("a7",), ("s7",))
+
+
+@pytest.fixture
+def team(tmp_path, monkeypatch):
+    return Team(tmp_path, monkeypatch)
+
+
+def refused(team, machine, line):
+    before = team.hosts.snapshot()
+    text = machine.run(line, 4).text
+    assert team.hosts.snapshot() == before
+    return text
+
+
+def certificate(team, host):
+    return fingerprint(team.hosts.files(host)[f"{CONF}/certificate.pem"])
+
+
+def revoked(team, host):
+    return team.hosts.files(host).get(f"{CONF}/revoked-certificates", "").split()
+
+
+def only_up(team, *servers):
+    for name in SERVERS:
+        team.hosts[name].is_up = name in servers
+
+
+def grow(team, machine):
+    machine.check_out(GROWN)
+    machine.run("bootstrap -y")
+
+
+def test_a_clone_changes_nothing_installs_no_key_and_learns_the_password(team):
+    before = team.hosts.snapshot()
+    team.ci.run("bootstrap -y")
+    assert team.hosts.snapshot() == before
+    assert team.ci.state.password.read_text() == team.anna.state.password.read_text()
+    assert "192.0.2.21" in team.ci.state.known_hosts.read_text()
+    assert not team.ci.state.operator_key.exists()
+
+
+def test_no_private_key_is_shared_and_agents_have_neither_record_nor_passwords(team):
+    files = team.hosts.files("s1")
+    assert "PRIVATE KEY" not in files[RECORD] + files[PASSWORDS]
+    assert not {RECORD, PASSWORDS} & team.hosts.files("a1").keys()
+
+
+def test_one_import_is_enough_for_every_new_host(team):
+    export = team.anna.export()
+    team.ben.check_out(GROWN)
+    assert "a2: needs a new certificate" in refused(team, team.ben, "bootstrap -y")
+    team.ben.import_(export)
+    grow(team, team.ben)
+    assert team.anna.state.operator_public.read_text() in team.hosts.files("a2")[OPERATORS]
+    team.check_out(inventory(("a1", "a2", "a3")))
+    issued_by_ben = certificate(team, "a2")
+    team.anna.run("bootstrap -y")
+    assert certificate(team, "a2") == issued_by_ben
+    team.ben.run("plan")
+
+
+def test_a_clone_revokes_a_dead_host_and_a_stale_machine_keeps_that(team):
+    team.anna.check_out(GROWN)
+    team.anna.run("bootstrap -y --limit a2")
+    team.hosts["a2"].is_up = False
+    team.ben.run("remove a2 --force -y")
+    team.anna.check_out(team.ben.inventory.read_text())
+    team.anna.run("plan")
+    assert revoked(team, "s1") == [certificate(team, "a2")]
+
+
+def test_a_renewal_waits_for_the_key(team, monkeypatch):
+    monkeypatch.setattr("mesosctl.tasks.safety_checks.authority.RENEWED", timedelta(days=900))
+    assert "due for renewal" in team.ci.run("plan").text
+
+
+def test_the_others_follow_a_rotation_without_an_import(team):
+    team.ben.import_(team.anna.export())
+    team.ben.run("secure --rotate -y")
+    team.anna.run("plan")
+    assert team.anna.state.authorities.read_text() == team.ben.state.authorities.read_text()
+    assert not vault.read(team.anna.state).signer
+
+
+def test_the_export_of_a_clone_gives_new_hosts_a_new_authority(team):
+    team.ci.run("plan")
+    team.ben.import_(team.ci.export())
+    team.ben.check_out(STAGING)
+    team.ben.run("bootstrap -y")
+    team.ben.run("plan")
+    old, new = vault.read(team.anna.state), vault.read(team.ben.state)
+    assert (new.zookeeper, new.trusted == old.trusted) == (old.zookeeper, False)
+
+
+@pytest.mark.parametrize("line", ["bootstrap -y", "bootstrap -y --accept server-removed", "secure --rotate -y"])
+def test_a_deleted_server_is_refused(team, line):
+    team.anna.check_out(inventory(servers=("s2", "s3")))
+    assert "mesosctl remove s1" in refused(team, team.anna, line)
+
+
+def test_deleted_servers_can_be_removed(team):
+    team.ben.check_out(inventory(servers=("s3",)))
+    team.ben.run("remove s1 -y")
+    team.ben.run("remove s2 -y")
+    assert team.ben.inventory.read_text() == inventory(servers=("s3",))
+    assert [member.name for member in team.hosts.record("s3").members] == ["s3", "a1"]
+    assert not team.hosts.record("s1")
+
+
+def test_a_swapped_server_can_be_replaced(team):
+    team.anna.check_out(inventory(servers=("s2", "s3", "s4")))
+    assert "mesosctl replace s1 s4=192.0.2.14" in refused(team, team.anna, "plan")
+    team.anna.run("replace s1 s4=192.0.2.14 -y")
+    team.anna.run("plan")
+
+
+def test_a_deleted_agent_with_a_volume_needs_consent(team):
+    grow(team, team.anna)
+    team.hosts["a2"].facts = replace(team.hosts["a2"].facts, mesos=MesosFacts(volume_paths=("/volumes/db",)))
+    team.anna.check_out(inventory())
+    assert "/volumes/db" in refused(team, team.anna, "bootstrap -y")
+    team.anna.run("bootstrap -y --accept agent-removed")
+
+
+def test_an_old_checkout_neither_drops_a_host_nor_brings_one_back(team):
+    team.ben.import_(team.anna.export())
+    grow(team, team.anna)
+    for line in ("bootstrap -y", "user add eve --level read"):
+        assert "anna@office added a2" in refused(team, team.ben, line)
+    team.anna.check_out(inventory())
+    team.anna.run("bootstrap -y")
+    team.ben.check_out(GROWN)
+    assert "anna@office removed a2" in refused(team, team.ben, "bootstrap -y")
+    team.ben.run("bootstrap -y --accept old-inventory")
+    assert certificate(team, "a2") not in revoked(team, "s1")
+
+
+def test_a_server_that_was_down_catches_up(team):
+    grow(team, team.anna)
+    only_up(team, "s2", "s3")
+    team.anna.check_out(inventory())
+    team.anna.run("bootstrap -y", 1)
+    only_up(team, *SERVERS)
+    team.ci.run("bootstrap -y")
+    assert team.hosts.record("s1") == team.hosts.record("s2")
+    assert revoked(team, "s1") == [certificate(team, "a2")]
+
+
+def test_diverged_records_are_refused_until_the_operator_decides(team):
+    team.ben.import_(team.anna.export())
+    for machine, server, agent in ((team.anna, "s1", "a2"), (team.ben, "s2", "a3")):
+        only_up(team, server)
+        machine.check_out(inventory(("a1", agent)))
+        machine.run("bootstrap -y", 1)
+    only_up(team, *SERVERS)
+    team.check_out(inventory(("a1", "a2", "a3")))
+    assert "[record-diverged]" in refused(team, team.ci, "bootstrap -y")
+    team.ci.run("bootstrap -y --accept record-diverged")
+    team.anna.run("plan")
+    team.ben.run("plan")
+
+
+def test_a_cluster_without_a_record_gets_one_and_nothing_else(team):
+    for host in team.hosts.values():
+        host.resources = {key: item for key, item in host.resources.items() if key not in NAMES.values()}
+    team.anna.state.record.unlink()
+    before = team.hosts.snapshot()
+    team.anna.run("bootstrap -y")
+    after = team.hosts.snapshot()
+    assert {key for name in after for key in after[name] if after[name][key] != before[name].get(key)} == {
+        *NAMES.values()
+    }
+
+
+@pytest.mark.parametrize("has_record", [True, False])
+def test_a_copy_with_the_same_name_gets_no_secrets(team, has_record):
+    if not has_record:
+        team.anna.state.record.unlink()
+    team.anna.check_out(STAGING)
+    assert "[copied-inventory]" in refused(team, team.anna, "bootstrap -y")
+
+
+def test_clusters_that_share_secrets_are_reported_and_can_be_separated(team):
+    anna = team.anna
+    anna.check_out(STAGING)
+    anna.run("bootstrap -y --accept copied-inventory")
+    anna.check_out(inventory())
+    assert "[shared-secrets]" in refused(team, anna, "bootstrap -y")
+    shutil.copytree(anna.state.folder, anna.state.folder.with_name("live"))
+    anna.check_out(inventory(name="live"))
+    assert "the same certificate authority" in anna.run("bootstrap -y --accept cluster-name").text
+    anna.run("secure --rotate -y")
+    assert "the same certificate authority" not in anna.run("plan").text
+
+
+def test_a_file_without_its_name_finds_its_cluster(team):
+    team.check_out(inventory().removeprefix("name: shop\n"))
+    team.anna.run("plan")
+    team.ci.run("plan")
+
+
+def test_a_colleague_gets_a_key_that_stays_revoked(team):
+    team.ben.import_(team.anna.export())
+    team.ben.run("keys push")
+    annas, bens = (machine.state.operator_public.read_text() for machine in (team.anna, team.ben))
+    assert team.hosts.files("a1")[OPERATORS] == annas + bens
+    team.hosts["a1"].is_up = False
+    team.anna.run(f"keys revoke --operator '{bens.strip()}'", 1)
+    team.hosts["a1"].is_up = True
+    team.ben.run("bootstrap -y")
+    assert {team.hosts.files(name)[OPERATORS] for name in ("s1", "a1")} == {annas}
