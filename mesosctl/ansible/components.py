@@ -181,7 +181,10 @@ class HostComponents:
         """
         cluster, host = self._cluster, self._host
         refuse(identity.refusals(cluster, {host.name: facts}, self._accepted))
-        cache.refresh(cluster, {host.name: facts})
+        if facts.record.copy:
+            with _alone(cluster):
+                self._complete(facts)  # another process may have cached a newer revision
+                cache.refresh(self._cluster, {host.name: facts})
         refuse(membership.refusals(cluster, {host.name: facts}, {}), self._accepted)
         if write:
             with _alone(cluster):

@@ -107,6 +107,8 @@ def with_member(path: Path, data: bytes, member: Member) -> bytes:
         if settings and document.value((host_settings.KEY,)):
             document = document.with_key((host_settings.KEY, member.name), settings, flow(settings))
         elif settings:
+            if document.node((host_settings.KEY,)):  # it is empty since the host was deleted
+                document = document.without_key((host_settings.KEY,))
             own = {member.name: settings}
             written = f"\n  {flow(member.name)}: {flow(settings)}"
             document = document.with_key((host_settings.KEY,), own, written, line=document.end_line)

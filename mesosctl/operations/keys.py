@@ -86,13 +86,20 @@ class RevokeOperator(Operation[Plan, Outcome]):
     action = "keys revoke"
 
     def plan(self, context: Context) -> Plan:
-        return _preview(context, key_files.revoke_operator(context.cluster, self.key, store=False))
+        return _preview(context, self._keys(context, store=False))
 
     def impact(self, plan: Plan, context: Context) -> Impact:
         return Impact(is_watched=False)
 
     def apply(self, plan: Plan, context: Context) -> Outcome:
-        return Outcome(report=_install(context, key_files.revoke_operator(context.cluster, self.key), final=True))
+        return Outcome(report=_install(context, self._keys(context, store=True), final=True))
+
+    def _keys(self, context: Context, *, store: bool) -> Keys:
+        """A clone first needs the nodes' key, or it would take that off the hosts too."""
+        keys = key_files.revoke_operator(context.cluster, self.key, store=store)
+        if keys.node_public:
+            return keys
+        return key_files.completed(replace(context.cluster, keys=keys), context.facts, store=store)
 
 
 @dataclass

@@ -78,6 +78,7 @@ def set_(mode: str | None, inventory: Path, dry_run: bool, diff: bool, yes: bool
     wanted = SelinuxMode(mode) if mode else session.cluster.selinux
     if wanted is not session.cluster.selinux:
         click.echo(f"the inventory declares {session.cluster.selinux}: the next bootstrap will restore that", err=True)
+        session.catch_up(only_if_behind=True)  # later it would read the inventory again, and lose this mode
         session.context = replace(session.context, cluster=replace(session.cluster, selinux=wanted))
     step = Step(Stage("selinux", "SELinux", ("selinux",)), component.resources)
     operation = StepsOperation(action="selinux set", steps=[step], question=f"Set SELinux to {wanted}?")

@@ -118,7 +118,10 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
     keys = [name for name in contents.state if name.endswith("ed25519")]
     yield f"from {state_home() / contents.cluster}: {len(keys)} keys, and {len(contents.state) - len(keys)} other files"
     if loaded.cluster and loaded.cluster.vault and not loaded.cluster.vault.signer:
-        yield "not the key of the certificate authority, which this machine lacks: new hosts will get a new authority"
+        yield (
+            "not the key of the certificate authority, which this machine lacks. On new hosts the cluster "
+            "will be restored under a new authority"
+        )
     if names := _user_names(contents):
         yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
     if others := named(inventory, loaded)[1]:

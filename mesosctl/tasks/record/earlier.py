@@ -41,16 +41,20 @@ def with_members(record: Record, servers: Collection[Facts], listed: Collection[
     only those count that all of them name.
     """
     masters = [server for server in servers if "mesos-master" in server.mesos.installed]
-    ensembles = [server.zookeeper.peers.values() for server in servers if server.zookeeper.ours]
+    ensembles = [server.zookeeper.peers for server in servers if server.zookeeper.ours]
+    ids = [{peer.address.strip("[]"): str(number) for number, peer in peers.items()} for peers in ensembles]
     configured = {
         Role.AGENT: _common(master.identity.agents for master in masters),
         Role.MASTER: _common(master.mesos.masters for master in masters),
-        Role.ZOOKEEPER: _common([peer.address.strip("[]") for peer in peers] for peers in ensembles),
+        Role.ZOOKEEPER: _common(ids),
     }
     known = {*listed, *record.roles, *(change.address for change in record.changes)}
     found = [
         Member(
-            name=address, address=address, roles=tuple(str(role) for role in configured if address in configured[role])
+            name=address,
+            address=address,
+            roles=tuple(str(role) for role in configured if address in configured[role]),
+            settings={"zookeeper_id": ids[0][address]} if address in configured[Role.ZOOKEEPER] else {},
         )
         for address in sorted(set().union(*configured.values()) - known)
     ]

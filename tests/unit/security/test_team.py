@@ -215,6 +215,19 @@ def test_a_file_without_its_name_finds_its_cluster(team):
     team.ci.run("plan")
 
 
+def test_a_clone_revokes_an_operator_and_leaves_the_nodes_key(team):
+    before = team.hosts.files("a1")
+    team.ci.run(f"keys revoke --operator {team.anna.state.operator_public}")
+    assert team.hosts.files("a1") == before | {OPERATORS: ""}
+
+
+def test_a_clone_recovers_from_a_lost_key_although_a_host_waits_for_its_certificate(team):
+    team.check_out(GROWN)
+    assert "mesosctl recover secrets" in refused(team, team.ci, "bootstrap -y")
+    team.ci.run("recover secrets -y")
+    team.anna.run("plan")
+
+
 def test_a_colleague_gets_a_key_that_stays_revoked(team):
     team.ben.import_(team.anna.export())
     team.ben.run("keys push")
