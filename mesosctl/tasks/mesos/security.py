@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
-from mesosctl.model.vault import AGENT, METRICS, Vault, agent_principal
+from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, Vault, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import acls, logins
@@ -113,7 +113,8 @@ def _several(credentials: Mapping[str, Secret], vault: Vault | None) -> str:
     """The secrets of a principal: during a rotation the old and the new one."""
     entries = [_one(*credential) for credential in credentials.items()]
     for generation in vault.generations[1:] if vault else ():
-        others = generation.passwords.items()
+        # In a fixed order: a vault that was read from the masters must give the same file.
+        others = ((name, generation.passwords[name]) for name in (OPERATOR, AGENT, MARATHON))
         entries += [{"principal": name, "secret": password} for name, password in others if name in credentials]
     return _listing(entries)
 
