@@ -88,7 +88,8 @@ def test_pods_stand_in_the_tree_and_stay_when_a_group_is_updated() -> None:
 
 
 def test_a_group_is_read_as_it_was_written() -> None:
-    root = parse_group({"id": "/", "groups": [{"id": "g", "dependencies": ["/h"], "apps": [{"id": "a", "cmd": "x"}]}]})
+    app = {"id": "a", "cmd": "x", "upgradeStrategy": {}}  # what is written always states one
+    root = parse_group({"id": "/", "groups": [{"id": "g", "dependencies": ["/h"], "apps": [app]}]})
     written = group_json(root)
     assert written["groups"][0]["id"] == "/g"
     assert list(written) == ["id", "dependencies", "version", "apps", "groups", "pods"]

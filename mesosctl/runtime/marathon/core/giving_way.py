@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from mesosctl.marathon_model import config_version
+from mesosctl.marathon_model import RunSpec, config_version
 from mesosctl.marathon_model.stated_strategy import states_strategy
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -51,10 +51,11 @@ class GivingWay:
         # An offer that is declined changes no instance, so nothing else would cause another look.
         self._looks[app.id] = self._clock.after(_LOOK_SECONDS + _TIMER_SLACK, partial(self._look_again, app.id))
         offers = [declined.offer for declined in self._launcher.declined(app.id)]
-        waited = min(seconds_connected, self._instances.seconds_unchanged(app.id))
+        since_backoff = self._launcher.seconds_ready(app.id) or 0.0
+        waited = min(seconds_connected, since_backoff, self._instances.seconds_unchanged(app.id))
         if waited < _LOOK_SECONDS * (1 if offers else _LOOKS_WITHOUT_OFFERS):
             return None
-        if self._launcher.delay(app) or self._launcher.set_aside_reason(app) or self._launcher.secret_problem(app):
+        if self._has_crashed(app) or self._launcher.set_aside_reason(app) or self._launcher.secret_problem(app):
             return None
 
         launched = [instance for instance in self._instances.of_app(app.id) if instance.task]
@@ -82,6 +83,11 @@ class GivingWay:
         if serving < needed:
             return ()
         return select(desired.app, unproven if serving == needed else old, _MOST_CANDIDATES)
+
+    def _has_crashed(self, app: RunSpec) -> bool:
+        """Whether a new instance waits because it has failed. No working one is given up for that."""
+        series = (instance.crashes for instance in self._instances.of_app(app.id) if instance.task is None)
+        return any(crashes and crashes.configuration == config_version(app) for crashes in series)
 
     def _serves(self, instance: Instance) -> bool:
         is_healthy = not instance.app.checked or bool(self._view.healthy(instance))
