@@ -17,6 +17,7 @@ _count=0
 	[ $_count = 1 ] || note route "$_name $_address $_mask $_flags"
 done </proc/net/route
 if [ -n "$new_bridge" ] || [ "$bridged$deep" = 11 ]; then
+	# shellcheck disable=SC2086 # a list of names
 	[ -z "$peer_names" ] || timeout 10 getent ahostsv4 $peer_names | sed -n "s/^\([0-9.]*\) *STREAM.*/$n peer \1/p"
 fi
 if [ -n "$has_names" ] && { [ "$deep" = 1 ] || grep -qsE '^ *[0-9]+: 0+:0035 ' /proc/net/udp /proc/net/udp6; }; then

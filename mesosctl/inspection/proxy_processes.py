@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 
 from mesosctl.clients.answers import Spec
@@ -118,6 +119,12 @@ def outdated_apps(agents: Iterable[AgentProxy], apis: ClusterApis) -> list[str]:
     return sorted(
         {task.app for task, running in suspects if task.app in own and _is_outdated(task, running, own[task.app])}
     )
+
+
+def outdated_apps_of(cluster: Cluster, agents: Iterable[AgentProxy]) -> list[str]:
+    """The same for a caller that has no connection to the cluster's APIs."""
+    with closing(ClusterApis(cluster, via_ssh=True)) as apis:
+        return outdated_apps(agents, apis)
 
 
 def restart_advice(apps: Sequence[str]) -> str:

@@ -13,7 +13,7 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
 from tests.bench.startup import inventory
 
-OWN_MODULES = 45
+OWN_MODULES = 46
 OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports"}
 OF_TASKS |= {"mesosctl.tasks.sections.ingress", "mesosctl.tasks.sections.monitoring"}
 PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks", "text"}
@@ -21,7 +21,7 @@ LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", 
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""
 APP_LIST_PACKAGES = {"cli", "clients", "definitions", "errors", "frozen", "inspection", "marathon_model", "text"}
 APP_LIST_PACKAGES |= {"inventory", "transport"}
-APP_LIST_MODULES = 36
+APP_LIST_MODULES = 37
 HEAVY_LIBRARIES = {"asyncio", "concurrent", "cryptography", "jinja2", "paramiko", "subprocess", "yaml"}
 
 PROGRAM = """

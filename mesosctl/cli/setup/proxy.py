@@ -11,7 +11,6 @@ from __future__ import annotations
 import re
 import shutil
 from collections.abc import Iterator, Mapping, Sequence, Set
-from contextlib import closing
 from dataclasses import asdict
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -29,7 +28,6 @@ from mesosctl.cli.common import (
     run_options,
 )
 from mesosctl.cli.session import Session, exit_code
-from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
@@ -129,9 +127,8 @@ def show(inventory: Path, options: RunOptions) -> ExitCode:
             click.echo(line)
         if settings and not any(settings.values()):
             click.echo("no proxy is declared or set")
-        with closing(ClusterApis(session.cluster, via_ssh=True)) as apis:
-            if apps := proxy_processes.outdated_apps(agents.values(), apis):
-                click.secho(proxy_processes.restart_advice(apps), fg="yellow")
+        if apps := proxy_processes.outdated_apps_of(session.cluster, agents.values()):
+            click.secho(proxy_processes.restart_advice(apps), fg="yellow")
         _print_overrides(overrides)
         _print_failures(run.report)
     fine = all(setting.as_declared for of_host in settings.values() for setting in of_host) and not any(

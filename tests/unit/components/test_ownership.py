@@ -116,7 +116,8 @@ def test_only_files_that_are_shared_by_design_are_not_claimed() -> None:
                 assert (resource.name in claimed.units) is (resource.name != "docker")
             if isinstance(resource, File):
                 is_read_by_us = not claimed.units.keys().isdisjoint(resource.notify)
-                assert (resource.path in [file.path for file in claimed.files]) is is_read_by_us
+                is_shared = resource.path == "/etc/profile.d/proxy.sh"  # the guide's file, which shells read too
+                assert (resource.path in [file.path for file in claimed.files]) is (is_read_by_us and not is_shared)
 
 
 def test_a_host_where_all_is_on_record_is_not_asked() -> None:
@@ -124,7 +125,8 @@ def test_a_host_where_all_is_on_record_is_not_asked() -> None:
     claimed = claims.of(cluster, cluster.hosts[0], NEW)
     recorded = frozenset(resource.path for resource in (*claimed.files, *claimed.directories))
     facts = replace(NEW, ownership=OwnershipFacts(paths=recorded))
-    assert claim_conflicts.inspected(claimed, "h1", facts, lambda program, on_line: pytest.fail(program)) is facts
+    inspected = claim_conflicts.inspected(claimed, "h1", facts, lambda program, on_line: pytest.fail(program))
+    assert inspected == replace(facts, occupants=())
 
 
 @pytest.mark.parametrize(

@@ -38,6 +38,7 @@ NOT_DECLARED = {
         "bundles",
         "derived",
         "vault",
+        "record",
         "shared_login",
         "users",
         "secret_keys",
