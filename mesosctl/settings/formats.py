@@ -8,7 +8,6 @@ from __future__ import annotations
 import binascii
 import os
 import re
-import shlex
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -311,6 +310,8 @@ class FileContent(_File):
             return reader.error(mark, f"{file} cannot be read: {error.strerror}")
         except (ValueError, Wrong):
             if "PEM" in self.expected and _is_der(file):
+                import shlex
+
                 command = f"openssl x509 -inform der -in {shlex.quote(str(file))} -out certificate.pem"
                 return reader.error(mark, f"{file} is in DER format; convert it to PEM: {command}")
             return reader.error(mark, f"{file} has invalid content", expected=self.expected)
