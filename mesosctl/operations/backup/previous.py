@@ -20,6 +20,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import contents, sealed, trees
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.security import vault
+from mesosctl.text import some
 
 SUFFIX = ".kept-"
 
@@ -72,7 +73,13 @@ def _why_needed(path: Path, new: Contents, passphrase: Secret) -> str:
     # Names are compared, because an app that was started to try the new hosts is no substitute for the lost ones.
     before, after = _valuables(old), _valuables(new)
     lost = [kind for kind, names in before.items() if names and names.isdisjoint(after[kind])]
-    return f"the new one lacks its {' and its '.join(lost)}" if lost else ""
+    if lost:
+        return f"the new one lacks its {' and its '.join(lost)}"
+    # Each volume counts, and by its id: an app that was created again has the same name and an empty volume.
+    saved = {volume.id for volume in new.volumes}
+    if apps := sorted({volume.app for volume in old.volumes if volume.id not in saved}):
+        return f"a volume of {some(apps, 'in all')} is now left out, or was removed, replaced or moved"
+    return ""
 
 
 def _valuables(backup: Contents) -> dict[str, set[str]]:

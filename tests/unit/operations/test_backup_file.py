@@ -210,3 +210,17 @@ def test_no_run_overwrites_a_file_that_was_kept(old: Contents, passphrase: Secre
         assert kept.reason == reason
         assert previous.write_over(path, CONTENTS, PASSPHRASE) is None
     assert [kept.read_bytes() for kept in previous.kept_beside(path)] == originals
+
+
+@pytest.mark.parametrize(
+    ("ids", "is_kept"),
+    [([], True), (["db#data#2"], True), ([VOLUME.id], False), ([VOLUME.id, "db#data#2"], False)],
+    ids=["destroyed", "created again", "unchanged", "scaled up"],
+)
+def test_the_last_copy_of_each_volume_is_kept(ids: list[str], is_kept: bool, tmp_path: Path) -> None:
+    path, other = tmp_path / "file", msgspec.structs.replace(VOLUME, app="/mq", id="mq#data#1")
+    previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=(other, VOLUME)), PASSPHRASE)
+    volumes = (other, *(msgspec.structs.replace(VOLUME, id=id) for id in ids))
+    kept = previous.write_over(path, msgspec.structs.replace(CONTENTS, volumes=volumes), PASSPHRASE)
+    assert bool(kept) == is_kept
+    assert not kept or kept.reason.startswith("a volume of /db is")
