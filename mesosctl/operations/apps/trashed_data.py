@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 
@@ -14,6 +15,7 @@ from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.model import Role
 from mesosctl.operations.apps.plans import SpecChange
 from mesosctl.tasks.common import agent_hostname
+from mesosctl.text import duration
 
 WAITING_DATA = "waiting-data"
 
@@ -59,11 +61,12 @@ class TrashedData:
     def warnings(self, suggest: Callable[[str, str], str]) -> Iterator[str]:
         """Whoever has restored one entry has chosen, and needs no reminder of the others."""
         unrestored = {change.id for change in self.created if not self._waiting_for(change.id)}
-        for entry in self.entries:
+        for entry in sorted(self.entries, key=lambda entry: entry.since or 0, reverse=True):
             if entry.app in unrestored and not entry.claim:
+                age = f" (destroyed {duration(max(0, time.time() - entry.since))} ago)" if entry.since else ""
                 yield (
                     f"{entry.app} starts with an empty volume, although a previous one is in the trash of "
-                    f"{entry.host}; to get those data back, run: {suggest(f'restore {entry.entry}', 'volume')}"
+                    f"{entry.host}{age}; to get those data back, run: {suggest(f'restore {entry.entry}', 'volume')}"
                 )
 
     def _waiting_for(self, id: str) -> list[StoredVolume]:

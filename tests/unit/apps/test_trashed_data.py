@@ -61,3 +61,10 @@ def test_data_that_nobody_has_restored_get_a_warning():
     assert not list(trash(OLD).mistakes())
     (warning,) = warnings(trash(OLD))
     assert warning.endswith("mesosctl volume restore old")
+
+
+def test_several_entries_are_told_apart_by_age_newest_first():
+    newer, older = warnings(trash(replace(OLD, since=1.0), replace(trashed("new"), since=2.0)))
+    assert newer.endswith("restore new")
+    assert older.endswith("restore old")
+    assert " ago)" in newer
