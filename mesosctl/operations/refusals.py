@@ -12,13 +12,17 @@ from mesosctl.problems.accepted import Accepted
 class SafetyRefusal(RefusedError):
     """Safety checks have failed. `command` is the one whose `--accept` overrides them."""
 
-    def __init__(self, refusals: Sequence[Problem], command: str, result: str = "nothing was changed") -> None:
+    def __init__(
+        self, refusals: Sequence[Problem], command: str, result: str = "nothing was changed", notes: Iterable[str] = ()
+    ) -> None:
         self.refusals = refusals
         self._command = command
+        self._notes = [f"  {note}" for note in notes]
         super().__init__(self.text(f"refused, {result}"))
 
     def text(self, headline: str) -> str:
-        return "\n".join([f"{headline} (`mesosctl explain ID` has the details):", *map(self._lines, self.refusals)])
+        heading = f"{headline} (`mesosctl explain ID` has the details):"
+        return "\n".join([heading, *map(self._lines, self.refusals), *self._notes])
 
     def _lines(self, refusal: Problem) -> str:
         lines = [f"  - {refusal} [{refusal.id}]", f"    {refusal.fix}"]
@@ -32,4 +36,4 @@ def refuse(refusals: Iterable[Problem], accepted: Accepted | None = None, *, com
     """Raise SafetyRefusal for all refusals that are not `accepted`. Its advice may name another `command`."""
     accepted = accepted or Accepted()
     if left := [refusal for refusal in refusals if not accepted.covers(refusal)]:
-        raise SafetyRefusal(left, command or accepted.command)
+        raise SafetyRefusal(left, command or accepted.command, notes=accepted.why_ineffective(left))

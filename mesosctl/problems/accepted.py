@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass, field, replace
 
 from mesosctl.problems import Problem
@@ -44,6 +44,19 @@ class Accepted:
     def unmatched(self) -> list[str]:
         """The typed ids that have matched no refusal."""
         return [id for id in dict.fromkeys(self.ids) if not any(_matches(id, problem) for problem in self.problems)]
+
+    def why_ineffective(self, refusals: Collection[Problem]) -> Iterator[str]:
+        """Explain the typed ids that the operator may have expected to override these refusals."""
+        if not self.ids:
+            return
+        from mesosctl.problems.catalogue import canonical, is_known
+
+        final = {canonical(refusal.id) for refusal in refusals if not refusal.may_be_accepted}
+        for id in self.unmatched:
+            if canonical(id) in final:
+                yield f"--accept {id} has no effect: this refusal cannot be overridden"
+            elif not is_known(id):
+                yield f"--accept {id} has no effect: there is no such id"
 
     def _has_spread(self, problem: Problem) -> bool:
         alike = [earlier for earlier in self.announced if earlier.id == problem.id]

@@ -53,7 +53,8 @@ IDS = (
         "port-foreign",
         meaning="Another program listens on a port that a service needs; for the names, on port 53 of all addresses.",
         advice="Stop it, choose another port, or for 80 and 443 remove the role `ingress` from the host. Accept it "
-        "only if the two listen on different addresses.",
+        "only if the two listen on different addresses. Port 53 cannot be changed or accepted: keep the program to "
+        "its own addresses, or set `names.enabled` to false.",
         aliases=("ports",),
     ),
     declare(

@@ -90,6 +90,16 @@ def test_names_do_not_hide_a_network_of_the_host(mesosctl, workload):
     assert "overlaps 198.19.244.0/24 on eth1 [names-network]" in mesosctl("bootstrap -y", 4).err
 
 
+@pytest.mark.parametrize(
+    ("id", "reason"), [("names-network", "this refusal cannot be overridden"), ("names-netwrok", "there is no such id")]
+)
+def test_a_refusal_says_why_accepting_did_not_help(id, reason, mesosctl, workload):
+    give(workload, "a1", network=NetworkFacts(routes=(IpRoute(IPv4Network("198.19.244.0/24"), "eth1", True),)))
+    error = mesosctl(f"bootstrap -y --accept {id} --accept no-room", 4).err
+    assert f"--accept {id} has no effect: {reason}" in error
+    assert "no-room" not in error
+
+
 def test_a_run_on_some_members_is_judged_with_the_data_of_the_others(mesosctl, workload):
     master = Configured(runtime="apache", flags={"work_dir": "/var/lib/mesos", "quorum": "1"})
     give(workload, "m1", mesos=MesosFacts(master=master, data=frozenset({"/var/lib/mesos/replicated_log"})))
