@@ -97,6 +97,16 @@ def running_containers(agent_state: Json) -> dict[str, ContainerId]:
     return containers
 
 
+def is_docker_task(agent_state: Json, id: str) -> bool:
+    """Whether a task in an agent's `/state` runs in Docker."""
+    return any(
+        task["id"] == id and (task.get("container") or {}).get("type") == "DOCKER"
+        for framework in agent_state.get("frameworks") or ()
+        for executor in framework.get("executors") or ()
+        for task in executor.get("tasks") or ()
+    )
+
+
 class TaskAgent:
     """The agent of a task. `connect` makes a new client of it, because each stream needs its own."""
 
@@ -104,13 +114,13 @@ class TaskAgent:
         self.connect = connect
         self.host = host
 
-    def containers(self) -> dict[str, ContainerId]:
-        """See `running_containers`. Raises MesosctlError."""
+    def state(self) -> Json:
+        """Its `/state`. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")
         if answer.status != 200:
             raise self.refusal(answer.status, answer.body)
-        return running_containers(answer.json)
+        return dict(answer.json)
 
     def call(self, kind: str, **fields: object) -> Json:
         """Raises MesosctlError."""

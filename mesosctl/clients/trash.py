@@ -23,6 +23,7 @@ from mesosctl.clients.volumes import (
 )
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 
 
 def id_prefix(app: str) -> str:
@@ -148,7 +149,7 @@ class Trash:
     def _in_detail(self, report: AgentReport, measure: bool) -> Holdings:
         volumes = tuple(StoredVolume(**asdict(volume)) for volume in report.volumes)
         plain = Holdings(report.host, report.tasks, volumes, error=report.error)
-        if report.error or self._cluster.distribution != "bundled":
+        if report.error or not self._cluster.can(Capability.TRASH):
             return plain
         try:
             listing = self._ask(report.host, "GET", "/volumes?measure=true" if measure else "/volumes")

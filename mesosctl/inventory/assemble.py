@@ -11,6 +11,7 @@ from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.distribution import Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
@@ -103,7 +104,7 @@ def _with_exceptions(proxy: Proxy, no_proxy: NoProxy, reader: SettingsReader) ->
 
 
 def _with_names(cluster: Cluster) -> Cluster:
-    if not (cluster.names.enabled and cluster.distribution == "bundled"):
+    if not (cluster.names.enabled and cluster.can(Capability.NAMES)):
         return cluster
     return replace(cluster, hosts=tuple(replace(host, with_names=True) for host in cluster.hosts))
 

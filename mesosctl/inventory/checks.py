@@ -14,6 +14,7 @@ from mesosctl.errors import Severity
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.distribution import Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import nearest
@@ -145,7 +146,7 @@ def _ssh_addresses(cluster: Cluster, reader: SettingsReader) -> None:
 
 def _ipv6(cluster: Cluster, reader: SettingsReader) -> None:
     hosts = [host for host in cluster.hosts if ":" in host.address and host.roles & {Role.MASTER, Role.AGENT}]
-    if hosts and cluster.distribution != "bundled":
+    if hosts and not cluster.can(Capability.IPV6):
         reader.complain(
             ("hosts", hosts[0].name, "address"),
             "masters and agents of Apache Mesos and Clusterd listen only on IPv4 addresses",
@@ -411,7 +412,7 @@ def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
 
 def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
     """The bundled Marathon does not start with an unknown flag. Other Marathons may have more flags."""
-    if cluster.distribution != "bundled":
+    if cluster.mesos_kind is not MesosKind.BUNDLED:
         return
     known = marathon_flags()
     for flag in cluster.marathon.flags:
@@ -422,7 +423,7 @@ def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
 
 def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     value = flags.get("isolation", "")
-    modules = cluster.distribution != "bundled" and ("modules" in flags or "modules_dir" in flags)
+    modules = cluster.can(Capability.MODULES) and ("modules" in flags or "modules_dir" in flags)
     if modules or value.startswith("file://"):
         return
     for name in filter(None, (part.strip() for part in value.split(","))):
@@ -434,7 +435,7 @@ def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader
 
 def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
     """Warnings, not errors: the programs start with these flags, and existing inventories may have them."""
-    if cluster.distribution != "bundled":
+    if cluster.mesos_kind is not MesosKind.BUNDLED:
         return
     for program, section, flags in (
         ("master", ("mesos", "master"), cluster.mesos.master.flags),
@@ -451,7 +452,7 @@ def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
 def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     flag = "executor_environment_variables"
     text = flags.get(flag)
-    if text is None or cluster.distribution != "bundled" or text.startswith("file://"):
+    if text is None or cluster.mesos_kind is not MesosKind.BUNDLED or text.startswith("file://"):
         return
     import json  # few inventories need it, and validate starts faster without
 
@@ -469,7 +470,7 @@ def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], r
 
 
 def _volume_retention(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.volume_retention and cluster.distribution != "bundled":
+    if cluster.volume_retention and not cluster.can(Capability.TRASH):
         message = (
             "`volume_retention` has no effect: only the bundled agent has a trash, others delete volumes immediately"
         )
@@ -477,7 +478,7 @@ def _volume_retention(cluster: Cluster, reader: SettingsReader) -> None:
 
 
 def _task_limits(cluster: Cluster, reader: SettingsReader) -> None:
-    if reader.given(("tasks",)) and cluster.distribution != "bundled":
+    if reader.given(("tasks",)) and not cluster.can(Capability.TASK_LIMITS):
         message = "`tasks` has no effect: only the bundled agent has these settings"
         expected = "the flags isolation and container_logger in mesos.agent.flags instead"
         involved = (("distribution",),)
@@ -496,7 +497,7 @@ def _marathon_principal(cluster: Cluster, reader: SettingsReader) -> None:
 
 
 def _secrets(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.marathon.secrets and cluster.distribution != "bundled":
+    if cluster.marathon.secrets and not cluster.can(Capability.SECRETS):
         message = "secrets need the bundled runtime, so Marathon will refuse them"
         reader.complain(("marathon", "secrets"), message, expected="false", severity=Severity.WARNING)
 
@@ -513,18 +514,18 @@ def _separation_of_tasks(cluster: Cluster, reader: SettingsReader) -> None:
         message = "tasks run as root, which has all privileges"
         reader.complain(("hardening", "no_new_privileges"), message, expected="a hardening.task_user")
     for key in ("no_new_privileges", "private_directories", "private_images"):
-        if getattr(hardening, key) and cluster.distribution != "bundled":
+        if getattr(hardening, key) and not cluster.can(Capability.TASK_SEPARATION):
             reader.complain(("hardening", key), f"`{key}` needs the bundled runtime", involved=(("distribution",),))
 
 
 def _container_proxy(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.proxy.tools.containers and cluster.distribution != "bundled":
+    if cluster.proxy.tools.containers and not cluster.can(Capability.CONTAINER_PROXY):
         message = "only the bundled agent passes the proxy to Docker tasks; set the variables in each app's `env`"
         reader.complain(("proxy", "tools", "containers"), message, involved=(("distribution",),))
 
 
 def _registry_logins(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.docker.logins and cluster.distribution != "bundled":
+    if cluster.docker.logins and not cluster.can(Capability.REGISTRY_LOGINS):
         message = "other distributions of Mesos show these logins among the agents' flags"
         reader.complain(("docker", "logins"), message, expected="the bundled runtime")
     elif cluster.docker.logins and any("docker_config" in flags for flags in _agent_flags(cluster).values()):

@@ -16,6 +16,7 @@ from typing import Any
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, FirewallMode, Role
+from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
@@ -63,7 +64,15 @@ def _has_usual_principal(cluster: Cluster) -> bool:
     return authentication is None or authentication.marathon in (None, "marathon")
 
 
-BUNDLED = Need(lambda cluster: cluster.distribution == "bundled", "only the bundled runtime supports that")
+def _needs(capability: Capability) -> Need:
+    return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
+
+
+_INGRESS = _needs(Capability.INGRESS)
+# Other distributions may run a Marathon that lacks the feature, and an inventory does not say which one they run.
+_KNOWN_MARATHON = Need(
+    lambda cluster: cluster.mesos_kind is MesosKind.BUNDLED, "only the bundled runtime supports that"
+)
 _MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
 _AGENT_LOGINS = Need(
     lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
@@ -81,30 +90,30 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
     1: (
         Default("secure", True),
         Default("hardening.admin_credentials", ()),
-        Default("hardening.protect_zookeeper_root", True, (BUNDLED,)),
+        Default("hardening.protect_zookeeper_root", True, (_needs(Capability.CLOSE_ZOOKEEPER_ROOT),)),
         Default("hardening.restrict_node_key", True),
         Default("hardening.task_user", "mesos-task"),
-        Default("hardening.group_users", True, (BUNDLED, _SHORT_TASK_USER)),
+        Default("hardening.group_users", True, (_needs(Capability.TASK_SEPARATION), _SHORT_TASK_USER)),
         Default("hardening.protect_monitoring", True),
-        Default("hardening.no_new_privileges", True, (BUNDLED, _TASK_USER)),
-        Default("hardening.private_directories", True, (BUNDLED,)),
-        Default("hardening.private_images", True, (BUNDLED,)),
+        Default("hardening.no_new_privileges", True, (_needs(Capability.TASK_SEPARATION), _TASK_USER)),
+        Default("hardening.private_directories", True, (_needs(Capability.TASK_SEPARATION),)),
+        Default("hardening.private_images", True, (_needs(Capability.TASK_SEPARATION),)),
         Default("firewall", FirewallMode.MANAGED),
-        Default("volume_retention", "7days", (BUNDLED,)),
-        Default("tasks.enforce_mem", True, (BUNDLED,)),
-        Default("tasks.log_size", "10MB", (BUNDLED,)),
-        Default("tasks.image_retention", "7days", (BUNDLED,)),
-        Default("tasks.process_limit", 4096, (BUNDLED,)),
-        Default("tasks.check_ports", True, (BUNDLED,)),
-        Default("names.enabled", True, (BUNDLED, _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
+        Default("volume_retention", "7days", (_needs(Capability.TRASH),)),
+        Default("tasks.enforce_mem", True, (_needs(Capability.TASK_LIMITS),)),
+        Default("tasks.log_size", "10MB", (_needs(Capability.TASK_LIMITS),)),
+        Default("tasks.image_retention", "7days", (_needs(Capability.TASK_LIMITS),)),
+        Default("tasks.process_limit", 4096, (_needs(Capability.TASK_LIMITS),)),
+        Default("tasks.check_ports", True, (_needs(Capability.TASK_LIMITS),)),
+        Default("names.enabled", True, (_needs(Capability.NAMES), _MARATHON, _AGENT_LOGINS, _FREE_NETWORK)),
         Default("ingress.private_ports", True, role=Role.INGRESS),
         Default("ingress.strict_headers", True, role=Role.INGRESS),
         Default("ingress.strict_paths", True, role=Role.INGRESS),
         Default("ingress.cookie_per_app", True, role=Role.INGRESS),
-        Default("marathon.secrets", True, (BUNDLED,)),
+        Default("marathon.secrets", True, (_needs(Capability.SECRETS),)),
         Default("marathon.flags.mesos_role", "marathon"),
         Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
-        Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (BUNDLED,)),
+        Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
     ),
 }
 FIRST, LATEST = min(EDITIONS), max(EDITIONS)
@@ -137,10 +146,10 @@ def _with_edition(cluster: Cluster, number: int, reader: SettingsReader) -> Clus
 def without_unsupported_ingress(cluster: Cluster) -> Cluster:
     """The cluster without an optional ingress, if its distribution has none. A host keeps its only role."""
     ingress = {Role.INGRESS}
-    if Role.INGRESS not in cluster.optional_roles or BUNDLED.is_met(cluster) or not cluster.with_role(Role.INGRESS):
+    if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
         return cluster
     hosts = tuple(replace(host, roles=host.roles - ingress or host.roles) for host in cluster.hosts)
-    left_out = (*cluster.origins.left_out, LeftOut(key=key_of(Role.INGRESS), reason=BUNDLED.reason))
+    left_out = (*cluster.origins.left_out, LeftOut(key=key_of(Role.INGRESS), reason=_INGRESS.reason))
     return replace(cluster, hosts=hosts, origins=replace(cluster.origins, left_out=left_out))
 
 

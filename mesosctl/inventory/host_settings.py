@@ -12,6 +12,7 @@ from typing import Any
 
 from mesosctl import model
 from mesosctl.model import Cluster, Disk, DiskType, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.settings import flags, host_range
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import FlagValue
@@ -207,7 +208,7 @@ def _check_regions(cluster: Cluster, reader: SettingsReader) -> None:
     if len(regions) > 1:
         message = f"the masters are in several regions: {', '.join(sorted(regions))}"
         reader.complain([*regions.values()][-1].origin("region"), message, expected="one region, with several zones")
-    if cluster.distribution == "bundled" or regions or "domain" in cluster.mesos.master.flags:
+    if cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) or regions or "domain" in cluster.mesos.master.flags:
         return
     regions = {host.region: host for host in cluster.with_role(Role.AGENT) if host.region}
     if len(regions) > 1:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.model import Cluster
+from mesosctl.model.capabilities import Capability
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import SettingsReader
 
@@ -14,7 +15,7 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
         (("marathon", "limits"), cluster.marathon.limits, MARATHON_LIMITS),
         (("mesos", "master", "limits"), cluster.mesos.master.limits, MASTER_LIMITS),
     ):
-        if chosen and cluster.distribution != "bundled":
+        if chosen and not cluster.can(Capability.INPUT_LIMITS):
             reader.complain(path, "only the bundled runtime has these limits", involved=(("distribution",),))
         adjustable = [limit.name for limit in limits if not limit.is_fixed]
         for name in (name for name in chosen if name not in adjustable):

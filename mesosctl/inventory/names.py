@@ -7,12 +7,13 @@ from ipaddress import IPv4Network, ip_address
 
 from mesosctl.errors import Severity
 from mesosctl.model import Cluster, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.settings.reader import SettingsReader
 
 
 def check(cluster: Cluster, reader: SettingsReader) -> None:
     key, off = ("names", "enabled"), "enabled: false"
-    if cluster.distribution != "bundled":
+    if not cluster.can(Capability.NAMES):
         message = "names need the bundled runtime, so tasks will not get them"
         reader.complain(key, message, involved=(("distribution",),), severity=Severity.WARNING, expected=off)
         return

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
+from mesosctl.model.capabilities import CAPABILITIES, Capability, MesosKind, mesos_kind_of
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
 from mesosctl.model.origins import Origins
@@ -584,6 +585,15 @@ class Cluster:
     def moving(self) -> bool:
         """Whether the cluster is being moved from open to secure."""
         return self.secure == MOVING
+
+    @property
+    def mesos_kind(self) -> MesosKind:
+        """Whose masters and agents run. For what they can do, ask `can`."""
+        return mesos_kind_of(self.distribution)
+
+    def can(self, capability: Capability) -> bool:
+        """Whether the masters and agents have a capability."""
+        return capability in CAPABILITIES[self.mesos_kind]
 
     @once_per_cluster
     def with_role(self, role: Role) -> tuple[Host, ...]:

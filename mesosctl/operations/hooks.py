@@ -9,6 +9,7 @@ from mesosctl import tasks
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Role, TlsPhase
+from mesosctl.model.capabilities import Capability
 from mesosctl.operations import ensemble, principal
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Stage
@@ -78,7 +79,11 @@ class MarathonPrincipal(Hook):
     """Apache's masters would refuse a Marathon that restarts with another principal."""
 
     def before(self, stage: Stage, cluster: Cluster) -> Cluster:
-        if stage.name == principal.STAGE and cluster.distribution != "bundled" and principal.is_due(self.run, cluster):
+        if (
+            stage.name == principal.STAGE
+            and not cluster.can(Capability.CHANGE_PRINCIPAL)
+            and principal.is_due(self.run, cluster)
+        ):
             (principal.change if self.mode.write else principal.announce)(self.run, cluster)
         return cluster
 

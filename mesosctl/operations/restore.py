@@ -12,6 +12,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
+from mesosctl.model.capabilities import MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations import orphaned_workloads, recovery_steps, services
@@ -26,9 +27,10 @@ from mesosctl.operations.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.preconditions import reachable
 from mesosctl.operations.recovery_steps import BEFORE_MARATHON, DECISIVE, run_steps, start_zookeeper, stop_clients
 from mesosctl.operations.refusals import SafetyRefusal
+from mesosctl.operations.volume_data import require_filling
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
-from mesosctl.tasks.safety_checks import zookeeper_state
+from mesosctl.tasks.safety_checks import runtime, zookeeper_state
 from mesosctl.text import some
 from mesosctl.transport import TransportError
 
@@ -37,6 +39,7 @@ NOT_STOPPED = (
     "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
     "mesosctl start-cluster. If a host is permanently gone, remove it from the inventory first."
 )
+COPY_APPS = "copy the apps from the running cluster (docs/migrating.md#from-marathon)"
 UNFINISHED = "The restore is not finished, and Marathon will stay stopped until it is. Run the same command again."
 NOT_STARTED = "Everything has been restored, but some services are not running. Next: mesosctl start-cluster"
 NOT_FILLED = "Apps whose volumes have not been filled will stay stopped until they are. Run the same command again."
@@ -94,10 +97,10 @@ class Restore(Operation[RestorePlan, Restored]):
     def preconditions(self) -> Sequence[Precondition]:
         return [
             self._valid_backup,
-            self._same_distribution,
+            reachable(*DECISIVE),
+            lambda context: check_programs(context.cluster, context.facts, self.data),
             self._can_fill,
             lambda context: secret_keys.check(context.cluster, self.data),
-            reachable(*DECISIVE),
             lambda context: check_login(context.cluster, context.facts),
         ]
 
@@ -226,6 +229,7 @@ class Restore(Operation[RestorePlan, Restored]):
         )
         if not self.saved:
             return
+        require_filling(context.cluster, "the backup has volumes", "restore it into a cluster with the bundled runtime")
         # Marathon cannot be asked if ZooKeeper has lost its data.
         with context.apis() as apis, suppress(TransportError, Unavailable):
             try:
@@ -237,14 +241,23 @@ class Restore(Operation[RestorePlan, Restored]):
         if damage := trees.damage(self.data):
             raise RefusedError(f"the backup is damaged: {damage}; nothing was changed", fix="restore another one")
 
-    def _same_distribution(self, context: Context) -> None:
-        bundled = context.cluster.distribution == "bundled"
-        if trees.apps(self.data) and bundled != (trees.REGISTRY in self.data.marathon):
-            names = ("the bundled runtime", "Apache Marathon")
-            raise RefusedError(
-                f"the backup is from a cluster with {names[bundled]}, and this one has {names[not bundled]}",
-                fix="restore it into a cluster with the same distribution",
-            )
+
+def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
+    """Raises RefusedError if the cluster's Marathon or masters could not read what a backup holds."""
+    if not trees.apps(data):
+        return
+    saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
+    present = runtime.marathon_kind(cluster, facts)
+    if saved is not present:
+        raise RefusedError(
+            f"the backup is from a cluster with {saved.value}, and this one has {present.value}",
+            fix=f"restore it into a cluster with {saved.value}, or {COPY_APPS}",
+        )
+    if trees.REGISTRY in data.mesos and not runtime.reads_registry_in_zookeeper(cluster, facts):
+        raise RefusedError(
+            f"the backup is from a cluster with the bundled runtime, and this one has {cluster.mesos_kind.value}",
+            fix=f"restore it into a cluster with the bundled runtime, or {COPY_APPS}",
+        )
 
 
 @contextmanager

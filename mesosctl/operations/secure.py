@@ -14,6 +14,7 @@ from enum import StrEnum
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import edit
 from mesosctl.model import MOVING, Cluster
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR, Vault
 from mesosctl.operations import record, workflow
@@ -82,7 +83,7 @@ class Secure(Operation[SecurePlan, Rotated]):
             refuse(authority.rotation_without_key(cluster))
             return SecurePlan(question="Rotate them?", changes=[PlannedRun(context.accepting(FRAMEWORKS), steps)])
         is_running = any(facts.mesos.master and facts.mesos.master.started for facts in context.facts.values())
-        if is_running and cluster.distribution != "bundled":
+        if is_running and not cluster.can(Capability.SECURE_WHILE_RUNNING):
             raise RefusedError(
                 "tasks of Apache Mesos that were started without TLS would end",
                 fix="write `secure: true` into the inventory and run `mesosctl bootstrap`, which names them; or "
@@ -128,7 +129,7 @@ def not_rotated(cluster: Cluster) -> list[str]:
     ]
     if not has_made_login(cluster):
         kept.append("zookeeper.credentials")
-    elif cluster.distribution != "bundled":
+    elif not cluster.can(Capability.TWO_PASSWORDS):
         kept.append("ZooKeeper's password (Apache Mesos cannot accept two)")
     if cluster.marathon.flags.get("http_credentials") != f"{OPERATOR}:{stored.passwords[OPERATOR]}":
         kept.append("marathon.flags.http_credentials")

@@ -14,6 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.logins import hash_password
 from mesosctl.marathon_model import absolute, well_formed
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.users import NAME, Level, UserRecord, Users, merge_users
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context
@@ -147,7 +148,7 @@ def current_users(context: Context) -> Users:
 
 def _require_enforcement(cluster: Cluster) -> None:
     """Raise RefusedError unless the cluster's programs would hold a user to its level."""
-    if cluster.distribution != "bundled":
+    if not cluster.can(Capability.USERS):
         raise RefusedError(
             "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
             fix=f"use mesos.authentication.credentials with ACLs ({_DOCS})",

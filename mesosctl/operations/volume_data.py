@@ -15,7 +15,9 @@ from dataclasses import dataclass
 from mesosctl.clients.trash import Inbox, StoredVolume
 from mesosctl.clients.volumes import NotFoundOnAgent, Volume
 from mesosctl.engine.command import PATH
-from mesosctl.errors import MesosctlError
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster
+from mesosctl.model.capabilities import Capability
 from mesosctl.operations.context import Context
 from mesosctl.polling import wait_until
 from mesosctl.text import printable
@@ -112,6 +114,12 @@ def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> G
         raise _failure(volume, "changed while it was read", ended, "stop whatever else writes to it, and try again")
     if ended.exit_status not in (0, FILES_CHANGED):
         raise _failure(volume, "cannot be read", ended, "correct that, and try again")
+
+
+def require_filling(cluster: Cluster, what: str, fix: str) -> None:
+    """Raise RefusedError unless the agents can fill volumes. Call it before anything is stopped for that."""
+    if not cluster.can(Capability.FILL_VOLUMES):
+        raise RefusedError(f"{what}: the agents of {cluster.mesos_kind.value} cannot fill volumes", fix=fix)
 
 
 def fill_volume(

@@ -22,7 +22,7 @@ from mesosctl.operations.apps.drain_plan import successor_of
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.operations.context import Context
 from mesosctl.operations.drain import draining
-from mesosctl.operations.volume_data import Meter, await_volume, copy_volume, unmetered
+from mesosctl.operations.volume_data import Meter, await_volume, copy_volume, require_filling, unmetered
 from mesosctl.operations.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.text import printable
@@ -57,7 +57,8 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.without_support(workloads, names, reason)
-        if plan.losses and context.cluster.distribution == "bundled":
+        if plan.losses:
+            _require_moves(context.cluster, host)
             raise _cannot_move(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
@@ -80,6 +81,8 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     ]
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
     plan = planner.plan({volume.id for volume in volumes})
+    if plan.moves or plan.hindrances:
+        _require_moves(context.cluster, host)
     if plan.hindrances:
         reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
         fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
@@ -168,6 +171,7 @@ class _Mover:
         return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
 
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
+        _require_moves(self._context.cluster, self._host)  # the volume may be newer than the plan
         self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
         if resident.move is MoveStage.SWITCHED:
@@ -337,6 +341,14 @@ def _host_of(cluster: Cluster, agent: Agent) -> Host | None:
 
 def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
     return cluster.has_host(successor) and is_of(agent, cluster.host(successor))
+
+
+def _require_moves(cluster: Cluster, host: Host) -> None:
+    require_filling(
+        cluster,
+        f"refused, nothing was deleted. The volumes of {host.name} cannot be moved",
+        "save each with `mesosctl volume export APP FILE`. Then add --delete-volumes; the apps will get empty ones",
+    )
 
 
 def _cannot_move(host: Host, reason: str, remedy: str) -> RefusedError:

@@ -18,7 +18,15 @@ from mesosctl.model import Host
 from mesosctl.operations import volume_file
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
+from mesosctl.operations.volume_data import (
+    Meter,
+    await_volume,
+    counted,
+    fill_volume,
+    read_volume,
+    require_filling,
+    unmetered,
+)
 from mesosctl.operations.volume_file import FileSummary, TarSource, TarTarget
 from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.volumes import measured_holdings, require_reports, volume_name
@@ -144,6 +152,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ()
 
     def plan(self, context: Context) -> ImportPlan:
+        fix = "scale the app to 0, and unpack the file into the volume; `mesosctl volume list -o json` has its path"
+        require_filling(context.cluster, "nothing was imported", fix)
         users = VolumeUsers.ask(context, measured_holdings(context))
         volume = self.choice.among(users.volumes())
         if volume is None:

@@ -10,6 +10,7 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.tasks.mesos.configuration import agent_flags
@@ -46,6 +47,7 @@ class RestoreVolume(Operation[VolumeRestoration, Outcome]):
         return ()  # the agent checks and changes a volume in one step
 
     def plan(self, context: Context) -> VolumeRestoration:
+        _require_trash(context.cluster)
         holdings = measured_holdings(context)
         entry = self._entry(holdings)
         live = [volume for agent in holdings for volume in agent.volumes]
@@ -158,6 +160,7 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
         return ()
 
     def plan(self, context: Context) -> PurgePlan:
+        _require_trash(context.cluster)
         holdings = measured_holdings(context)
         if self.names:
             entries = list(dict.fromkeys(entry for name in self.names for entry in entries_named(name, holdings)))
@@ -173,6 +176,14 @@ class PurgeVolumes(Operation[PurgePlan, Outcome]):
                 apis.trash().purge(entry)
                 context.changing(f"{entry.id} purged", entry.host)
         return Outcome()
+
+
+def _require_trash(cluster: Cluster) -> None:
+    if not cluster.can(Capability.TRASH):
+        raise RefusedError(
+            f"the agents of {cluster.mesos_kind.value} have no trash: they delete a destroyed volume immediately",
+            fix="save a volume before you destroy it: mesosctl volume export APP FILE",
+        )
 
 
 def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:

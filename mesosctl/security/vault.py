@@ -17,6 +17,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
     AGENT,
@@ -180,7 +181,9 @@ def _is_agent_only(cluster: Cluster, host: Host) -> bool:
     if host.roles and not host.roles & SERVERS:  # for its node exporter
         return cluster.hardening.protect_monitoring
     flags = {**cluster.mesos.master.flags, **cluster.mesos.agent.flags}
-    needs_client = cluster.distribution != "bundled" or any(name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags)
+    needs_client = cluster.mesos_kind is not MesosKind.BUNDLED or any(
+        name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags
+    )
     return host.has(Role.AGENT) and not host.is_server and not needs_client
 
 
@@ -239,7 +242,7 @@ def with_successor(vault: Vault, cluster: Cluster) -> Vault:
     """The first step of a rotation: a new generation is accepted, and not used yet."""
     new = generation(cluster.name, datetime.now(UTC))
     new = replace(new, made=max(new.made, vault.newest.made + 1))  # another machine's clock may have been ahead
-    if cluster.distribution != "bundled":  # Apache Mesos logs in with one password only
+    if not cluster.can(Capability.TWO_PASSWORDS):  # Apache Mesos logs in with one password only
         new = replace(new, zookeeper=vault.zookeeper)
     return replace(vault, generations=(*vault.generations, new), rotating=True)
 

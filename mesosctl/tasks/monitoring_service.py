@@ -15,6 +15,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.distribution import Tarball
 from mesosctl.resources.types import (
     Account,
@@ -159,7 +160,9 @@ def _questions(cluster: Cluster, host: Host) -> Questions | None:
         srvr, mntr = (zookeeper.answer(cluster, word) for word in ("srvr", "mntr"))
     apache = {Role.MASTER: mesos.master_metrics, Role.AGENT: mesos.agent_metrics}
     snapshots = tuple(
-        ask(cluster, host) for role, ask in apache.items() if host.has(role) and cluster.distribution != "bundled"
+        ask(cluster, host)
+        for role, ask in apache.items()
+        if host.has(role) and not cluster.can(Capability.PROMETHEUS_METRICS)
     )
     return Questions(srvr, mntr, snapshots, TEXTFILES) if srvr or snapshots else None
 

@@ -34,6 +34,7 @@ from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.model.capabilities import Capability
 from mesosctl.text import plural, some
 
 if TYPE_CHECKING:
@@ -95,7 +96,7 @@ def backup(
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
     held = [*_held(data), *control_machine.summary(archive, inventory, loaded)]
     if not selection:
-        held += _omissions(archive, is_bundled=session.cluster.distribution == "bundled")
+        held += _omissions(archive, can_fill=session.cluster.can(Capability.FILL_VOLUMES))
         return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=AFTER_BACKUP)
 
     def show_plan(plan: BackupPlan) -> None:
@@ -144,17 +145,17 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_described(volume)} on {volume.host}{warning}"
-    yield from _omissions(plan.contents, is_bundled=True)
+    yield from _omissions(plan.contents, can_fill=True)
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
         yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped while its volumes are read"
 
 
-def _omissions(archive: Contents, *, is_bundled: bool) -> Iterator[str]:
+def _omissions(archive: Contents, *, can_fill: bool) -> Iterator[str]:
     from mesosctl.operations.backup.instances import omitted
 
-    if not is_bundled:
+    if not can_fill:
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in omitted(archive)}):
         yield click.style(f"not the volumes of {', '.join(apps)}: add --volumes to include them", fg="yellow")

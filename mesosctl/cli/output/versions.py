@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import MesosKind
 from mesosctl.operations.upgrade.canary import CanaryFailure
 from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions
 from mesosctl.operations.upgrade.steps import Former
@@ -32,7 +33,7 @@ def present(cluster: Cluster, hosts: Sequence[HostStatus]) -> Iterator[str]:
     releases = {host.host: (host.version, host.release) for host in hosts if host.version}
     builds = Counter(version for version, _ in set(releases.values()))
     versions = {name: release if builds[version] > 1 else version for name, (version, release) in releases.items()}
-    if versions and cluster.distribution == "bundled":
+    if versions and cluster.mesos_kind is MesosKind.BUNDLED:
         yield f"Version of Mesos: bundled runtime {versions_text(versions)} (Mesos 1.x API)"
     elif versions:
         yield f"Version of Mesos: {versions_text(versions)}"

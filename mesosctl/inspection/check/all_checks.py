@@ -25,6 +25,7 @@ from mesosctl.inspection.check import (
 )
 from mesosctl.inspection.check import host as host_checks
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.problems import Problem, Severity
 from mesosctl.report import HostFailure
 from mesosctl.tasks import certificate_expiry
@@ -85,7 +86,7 @@ def _authentication(cluster: Cluster) -> Problem:
 
 def _volume_trash(cluster: Cluster) -> Iterator[Problem]:
     """Only the bundled agent has a trash. An explicit `0secs` is the operator's decision."""
-    if cluster.distribution != "bundled" or not cluster.with_role(Role.AGENT):
+    if not cluster.can(Capability.TRASH) or not cluster.with_role(Role.AGENT):
         return
     if cluster.volume_retention:
         message = f"agents keep destroyed persistent volumes for {cluster.volume_retention}"

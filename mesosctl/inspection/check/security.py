@@ -7,6 +7,7 @@ from functools import partial
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Hardening, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.vault import OPERATOR
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.common import is_address
@@ -58,7 +59,7 @@ def _options(cluster: Cluster) -> Iterator[Problem]:
     yield from _administrators(cluster)
     yield from _zookeeper_root(cluster)
     yield from _accounts_of_tasks(cluster)
-    if cluster.distribution == "bundled":
+    if cluster.can(Capability.TASK_SEPARATION):
         yield from _separation_of_tasks(cluster.hardening)
     if cluster.with_role(Role.MONITORING) and not cluster.hardening.protect_monitoring:
         yield _hardening_gap(
@@ -81,7 +82,7 @@ def _administrators(cluster: Cluster) -> Iterator[Problem]:
 def _zookeeper_root(cluster: Cluster) -> Iterator[Problem]:
     if cluster.with_role(Role.ZOOKEEPER):
         is_open = "ZooKeeper's root accepts anonymous writes, which can fill its memory"
-        if cluster.distribution != "bundled":
+        if not cluster.can(Capability.CLOSE_ZOOKEEPER_ROOT):
             yield _hardening_gap(
                 f"{is_open}, unless you have closed it", "see docs/security.md#apache-mesos-and-clusterd"
             )
@@ -95,7 +96,7 @@ def _accounts_of_tasks(cluster: Cluster) -> Iterator[Problem]:
         yield _hardening_gap(
             "apps run as root unless they set `user`", f"{_opt_in('task_user', 'mesos-task')}. {_OWNERS}"
         )
-    if not hardening.group_users and cluster.distribution == "bundled":
+    if not hardening.group_users and cluster.can(Capability.TASK_SEPARATION):
         shared = "the commands of all groups share an account, and can read each other's secrets"
         yield _hardening_gap(shared, f"{_opt_in_with_task_user(hardening, 'group_users')}. {_OWNERS}")
 

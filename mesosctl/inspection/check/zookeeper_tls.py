@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role, TlsPhase
+from mesosctl.model.capabilities import Capability
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.zookeeper import tls
 
@@ -45,7 +46,7 @@ def _judge(cluster: Cluster, facts: Mapping[str, Facts]) -> tuple[str, str]:
     if behind:
         return f"ZooKeeper on {', '.join(behind)} does not require TLS from its peers yet", "run: mesosctl bootstrap"
     port = cluster.zookeeper.client_port
-    if cluster.distribution != "bundled":
+    if not cluster.can(Capability.ZOOKEEPER_TLS):
         return (
             "ZooKeeper's servers use TLS among themselves, but Apache Mesos cannot: a password and ACLs protect its "
             "data, and it sends that password unencrypted",

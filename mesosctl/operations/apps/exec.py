@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from mesosctl.clients import specs
 from mesosctl.clients.task_session import (
     SHELL,
@@ -12,10 +14,13 @@ from mesosctl.clients.task_session import (
     TaskSession,
     choose_instance,
     choose_task,
+    is_docker_task,
+    running_containers,
 )
 from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
+from mesosctl.model.capabilities import Capability
 
 __all__ = ["SHELL", "CannotRunError", "ExecTarget", "exec_target"]
 
@@ -42,12 +47,21 @@ def exec_target(
         raise SessionError(f"{app.id} has no instances", fix=see_why)
     chosen = choose_instance(app, instance)
     agent = TaskAgent(connection.agent_of(chosen, agent_user), chosen.host)
-    running = agent.containers()
+    state = agent.state()
+    running = running_containers(state)
     task, container_name = choose_task(app.id, chosen, container, running.__contains__)
     place = f"{app.id}, instance {chosen.short} on {chosen.host}"
     if container_name:
         place = f"container {container_name} of {place}"
     if task not in running:
         raise SessionError(f"{place} is not running", fix=see_why)
+    cluster = connection.cluster
+    if cluster and not cluster.can(Capability.DOCKER_EXEC) and is_docker_task(state, task):
+        docker_name = shlex.quote(f"mesos-{running[task]['value']}")
+        raise SessionError(
+            f"the agents of {cluster.mesos_kind.value} cannot run a command in a Docker task",
+            where=place,
+            fix=f"log in to {chosen.host}, and run as root: docker exec -it {docker_name} sh",
+        )
     had_choice = len(app.instances) > 1 or len(chosen.tasks) > 1
     return ExecTarget(place=place, had_choice=had_choice, agent=agent, container=running[task])

@@ -23,7 +23,15 @@ from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.volume_data import Meter, await_volume, counted, fill_volume, read_volume, unmetered
+from mesosctl.operations.volume_data import (
+    Meter,
+    await_volume,
+    counted,
+    fill_volume,
+    read_volume,
+    require_filling,
+    unmetered,
+)
 from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
 from mesosctl.operations.volumes import measured_holdings
 from mesosctl.polling import retry
@@ -93,10 +101,8 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return ()  # Marathon lets only one client hold an instance
 
     def plan(self, context: Context) -> BackupPlan:
-        if context.cluster.distribution != "bundled":
-            raise RefusedError(
-                "only the bundled Marathon lets a restore fill volumes", fix="save each with mesosctl volume export"
-            )
+        fix = "back up without volumes, and save each with `mesosctl volume export APP FILE`"
+        require_filling(context.cluster, "a backup with volumes could not be restored", fix)
         assert self.contents.data
         owned = list(instances.volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import MesosKind
 from mesosctl.resources.types import Command, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import endpoint, zookeeper_url
@@ -79,7 +80,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
     if runs_bundled(cluster, host, facts):  # also with Apache Mesos
         variables |= zookeeper_tls.client_variables(cluster)
-        if cluster.distribution != "bundled":
+        if cluster.mesos_kind is not MesosKind.BUNDLED:
             flags.setdefault("apache_mesos", "")
     secret = {*MARATHON_SECRETS, *(("master", "zk") if cluster.zookeeper.credentials else ())}
     hidden = variables | {f"MARATHON_{flag.upper()}": flags.pop(flag) for flag in tuple(flags) if flag in secret}

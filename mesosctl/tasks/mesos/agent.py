@@ -9,6 +9,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import runtime_programs, set_aside
@@ -73,7 +74,7 @@ def _folders_in_use(facts: Facts) -> Folders:
 
 def _ask(cluster: Cluster, host: Host) -> str:
     question = f"if {service.registered(cluster, host)}; then tell registered yes; fi\n"
-    if cluster.distribution == "bundled":
+    if cluster.can(Capability.SET_ASIDE):
         question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         question += _ASK_DOCKER

@@ -17,6 +17,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
@@ -67,7 +68,7 @@ def reconfiguration(cluster: Cluster, host: Host, facts: Facts, flags: Mapping[s
             Fate.SEPARATED, f"it has the state of the agent on {original}, as a copy of that host would"
         )
 
-    takes_any_change = cluster.distribution == "bundled" and POLICY not in flags
+    takes_any_change = cluster.can(Capability.RECONFIGURE_AGENTS) and POLICY not in flags
     if before.rejected:  # the flags in place are not its identity, so a change may be what lets it start again
         if takes_any_change or facts.mesos.tasks or holds_volumes(facts):
             return Reconfiguration(Fate.STAYS)

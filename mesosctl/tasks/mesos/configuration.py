@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
+from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Clusterd, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
@@ -117,7 +118,7 @@ class ConfigurationFile(NamedTuple):
 
 def browser_flags(cluster: Cluster) -> dict[str, str]:
     """The flag that names the addresses of the pages. Only the bundled programs know it."""
-    if cluster.distribution != "bundled":
+    if not cluster.can(Capability.BROWSER_PROTECTION):
         return {}
     return {"browser_hosts": f"{configuration_directory(cluster)}/browser-hosts"}
 
@@ -136,14 +137,18 @@ def login_flags(cluster: Cluster) -> dict[str, str]:
 
 def protects_zookeeper_root(cluster: Cluster) -> bool:
     """Whether the leading master closes ZooKeeper's root. It waits until all clients have their login."""
-    return cluster.hardening.protect_zookeeper_root and cluster.secure is True and cluster.distribution == "bundled"
+    return (
+        cluster.hardening.protect_zookeeper_root
+        and cluster.secure is True
+        and cluster.can(Capability.CLOSE_ZOOKEEPER_ROOT)
+    )
 
 
 def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
     """The logins that Marathon accepts beside `http_credentials`: of operators, while their password is replaced. Only
     the bundled Marathon can do that."""
     user, _, password = cluster.marathon.flags.get("http_credentials", "").partition(":")
-    if not cluster.vault or cluster.distribution != "bundled" or password != cluster.vault.passwords.get(user):
+    if not cluster.vault or not cluster.can(Capability.TWO_PASSWORDS) or password != cluster.vault.passwords.get(user):
         return ()
     return tuple(f"{user}:{generation.passwords[user]}" for generation in cluster.vault.generations[1:])
 
@@ -233,7 +238,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         **fault_domain.agent_flags(cluster, host),
         **browser_flags(cluster),
     }
-    if cluster.distribution != "bundled" and (agent.disks or host.zone or host.region):
+    if not cluster.can(Capability.RECONFIGURE_AGENTS) and (agent.disks or host.zone or host.region):
         flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
     if is_address(host.address):
         flags["ip"] = host.address
@@ -249,7 +254,7 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
     if isinstance(cluster.distribution, Clusterd):
         return {"systemd_enable_support": "false"}  # as its maker runs it; the unit's KillMode keeps the executors
-    if cluster.distribution != "bundled":
+    if cluster.mesos_kind is not MesosKind.BUNDLED:
         return {}
     return {
         "volume_retention": cluster.volume_retention or "",
@@ -262,7 +267,7 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
 
 def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
-    if "jwt_secret_key" in security and cluster.distribution != "bundled":
+    if "jwt_secret_key" in security and cluster.mesos_kind is not MesosKind.BUNDLED:
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
     security |= executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
     return security

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
 
 UNNAMED = "default"
@@ -20,7 +21,7 @@ def agent_flags(cluster: Cluster, host: Host) -> dict[str, str]:
 
 def master_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     """Apache's masters refuse an agent with a domain unless they have one too."""
-    is_needed = cluster.distribution != "bundled" and _has_domains(cluster)
+    is_needed = not cluster.can(Capability.DOMAINS_OF_AGENTS_ALONE) and _has_domains(cluster)
     region = _only_region(cluster, Role.MASTER)
     if not (region or is_needed):
         return {}

@@ -15,6 +15,7 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.logins import LoginEntry, LoginKind, format_logins, hash_password
 from mesosctl.model import Cluster, Host, Role, Secret
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.users import Users, format_users, merge_users
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
@@ -30,7 +31,7 @@ USERS = "users.json"
 
 def are_used(cluster: Cluster) -> bool:
     """Whether the cluster's programs have files of logins."""
-    return cluster.vault is not None and cluster.distribution == "bundled"
+    return cluster.vault is not None and cluster.can(Capability.USERS)
 
 
 def flags(cluster: Cluster, role: Role) -> dict[str, str]:

@@ -12,6 +12,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
+from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, Vault, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
@@ -165,7 +166,7 @@ def _asked(cluster: Cluster, flags: dict[str, str]) -> dict[str, str]:
     """While a cluster is being secured, credentials are accepted but not required. Once it is secure, JSONP is
     refused."""
     if not cluster.moving:
-        return flags | ({"jsonp": "false"} if cluster.secure and cluster.distribution == "bundled" else {})
+        return flags | ({"jsonp": "false"} if cluster.secure and cluster.can(Capability.BROWSER_PROTECTION) else {})
     return {flag: value for flag, value in flags.items() if not flag.startswith("authenticate_")}
 
 
@@ -188,8 +189,8 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         "LIBPROCESS_SSL_CERT_FILE": f"{directory}/certificate.pem",
         "LIBPROCESS_SSL_KEY_FILE": f"{directory}/key.pem",
         **({DOWNGRADE: "true"} if cluster.moving else {}),
-        **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if cluster.distribution != "bundled" else {}),
-        **(zookeeper_tls.client_variables(cluster) if cluster.distribution == "bundled" else {}),
+        **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if cluster.mesos_kind is not MesosKind.BUNDLED else {}),
+        **(zookeeper_tls.client_variables(cluster) if cluster.can(Capability.ZOOKEEPER_TLS) else {}),
     }
     if logins.are_used(cluster):
         environment["LIBPROCESS_SSL_REVOKED_FILE"] = f"{directory}/{REVOKED}"

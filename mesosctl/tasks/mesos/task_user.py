@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.resources.types import Account, Command, Resource
 from mesosctl.templates.filters import sh
 
@@ -46,7 +47,7 @@ def _group_accounts(places: str) -> Command:
 
 
 def _by_group(cluster: Cluster) -> bool:
-    return cluster.hardening.group_users and cluster.distribution == "bundled"
+    return cluster.hardening.group_users and cluster.can(Capability.TASK_SEPARATION)
 
 
 def agent_flags(cluster: Cluster) -> dict[str, str]:

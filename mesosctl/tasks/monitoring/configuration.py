@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
@@ -133,7 +134,7 @@ def _of_alertmanagers(cluster: Cluster, host: Host) -> Job:
 
 
 def _of_mesos(cluster: Cluster) -> Iterator[Job]:
-    if cluster.distribution != "bundled":
+    if not cluster.can(Capability.PROMETHEUS_METRICS):
         return  # Apache's programs have no metrics for Prometheus
     for name, role, flags_of, address in (
         (mesos.MASTER, Role.MASTER, master_flags, mesos.master_address),
@@ -192,12 +193,12 @@ def _rules(cluster: Cluster) -> Rules:
         masters=len(cluster.with_role(Role.MASTER)),
         agents=len(cluster.with_role(Role.AGENT)),
         marathon=marathon_service.framework(cluster) if cluster.with_role(Role.MARATHON) else "",
-        bundled=int(cluster.distribution == "bundled"),
+        bundled=int(cluster.can(Capability.PROMETHEUS_METRICS)),
         least_free_bytes=LEAST_FREE_MB * 10**6,
         notice_days=NOTICE.days,
         sends_alerts=cluster.settings(Monitoring).alerts.has_receivers,
         workload_alerts=WORKLOAD_ALERTS
-        if cluster.distribution == "bundled" and cluster.with_role(Role.MARATHON)
+        if cluster.can(Capability.PROMETHEUS_METRICS) and cluster.with_role(Role.MARATHON)
         else (),
     )
 

@@ -12,6 +12,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.problems import Problem, merged
 from mesosctl.tasks.mesos import agent_identity, offered, tarball
 from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
@@ -101,7 +102,7 @@ def not_drained(cluster: Cluster, host: Host, change: Reconfiguration) -> Proble
 
 def _with_policy(cluster: Cluster, change: Reconfiguration, fix: str) -> str:
     """The advice, after the `reconfiguration_policy` that would make it unnecessary, if there is one."""
-    if change.fate is Fate.RENEWED and cluster.distribution == "bundled":
+    if change.fate is Fate.RENEWED and cluster.can(Capability.RECONFIGURE_AGENTS):
         return f"remove reconfiguration_policy from the agent's flags, so that it keeps its id; or {fix}"
     if change.may_be_additive:
         return f"set reconfiguration_policy: additive in mesos.agent.flags if it only gains something; otherwise {fix}"
@@ -194,7 +195,7 @@ def _frameworks(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Proble
 
 def _has_steps(cluster: Cluster) -> bool:
     """Whether `mesosctl secure` can do it: Apache's executors do not find out how to reach their agent."""
-    return bool(cluster.secure) and cluster.distribution == "bundled"
+    return bool(cluster.secure) and cluster.can(Capability.SECURE_WHILE_RUNNING)
 
 
 def _newly(before: Mapping[str, str], now: Mapping[str, str], flag: str) -> bool:

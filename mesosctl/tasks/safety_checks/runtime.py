@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
+from mesosctl.model.capabilities import Capability, MarathonKind, MesosKind
 from mesosctl.model.distribution import MesosTarball
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.tarball import APACHE, BUNDLED, runtime_of
@@ -16,7 +19,7 @@ def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
 
     `present` is its current runtime.
     """
-    if cluster.distribution == "bundled":
+    if cluster.mesos_kind is MesosKind.BUNDLED:
         return BUNDLED
     if cluster.distribution == "preinstalled":
         return facts.mesos.present.get(program, "")
@@ -25,3 +28,18 @@ def declared(cluster: Cluster, facts: Facts, program: str, present: str) -> str:
             return present
         return runtime_of(cluster, cluster.distribution)
     return APACHE
+
+
+def marathon_kind(cluster: Cluster, facts: Mapping[str, Facts]) -> MarathonKind:
+    """Whose Marathon a cluster runs. Every distribution has the bundled one, unless its hosts have another."""
+    if cluster.mesos_kind is MesosKind.BUNDLED:
+        return MarathonKind.BUNDLED
+    found = [facts[host.name].mesos for host in cluster.with_role(Role.MARATHON) if host.name in facts]
+    has_other = any(mesos.present.get("marathon") == APACHE for mesos in found)
+    return MarathonKind.APACHE if has_other else MarathonKind.BUNDLED
+
+
+def reads_registry_in_zookeeper(cluster: Cluster, facts: Mapping[str, Facts]) -> bool:
+    """Whether the masters can use the state of bundled ones. A tarball or a package may hold the bundled programs."""
+    masters = filter(None, (host_facts.mesos.master for host_facts in facts.values()))
+    return cluster.can(Capability.REGISTRY_IN_ZOOKEEPER) or any(master.runtime == BUNDLED for master in masters)

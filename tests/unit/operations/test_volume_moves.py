@@ -275,7 +275,7 @@ def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # n
     assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
 
 
-def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):  # noqa: F811
+def test_a_marathon_that_cannot_move_volumes_loses_them_only_on_request(mesosctl, world, monkeypatch):  # noqa: F811
     def unknown_route(*_):
         raise NotFound("URI not found")
 
@@ -286,5 +286,26 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
     world.marathon.request = unknown_route
     assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err
     Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
-    assert "cannot move, because this Marathon cannot move volumes" in mesosctl("remove a1 -y").out
+    assert "mesosctl upgrade" not in mesosctl("remove a1 -y", 4).err
+    assert world.wiped == []
+    mesosctl("remove a1 -y --delete-volumes")
     assert world.wiped == ["db.1"]
+
+
+@pytest.mark.parametrize(
+    ("command", "reason"),
+    [
+        ("remove a1 -y", "cannot fill volumes"),
+        ("volume import /db db.tar -y", "cannot fill volumes"),
+        ("volume restore /db -y", "have no trash"),
+        ("volume purge /db -y", "have no trash"),
+    ],
+)
+def test_what_apaches_agents_cannot_do_is_refused_before_the_app_stops(mesosctl, world, command, reason):  # noqa: F811
+    world.deploy(database())
+    before = list(world.site.marathon.instances())
+    Path("db.tar").write_bytes(bytes(10240))
+    Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
+    assert f"the agents of Apache Mesos {reason}" in mesosctl(command, 4).err
+    assert list(world.site.marathon.instances()) == before
+    assert len(world.volumes("a1")) == len(world.tasks) == 1

@@ -1,0 +1,113 @@
+"""The table of capabilities: the README agrees with it, and commands ask it before they act."""
+
+import re
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from mesosctl.clients.task_session import SessionError, TaskAgent
+from mesosctl.errors import RefusedError
+from mesosctl.facts.mesos import MesosFacts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import CAPABILITIES, Capability, MarathonKind, MesosKind
+from mesosctl.model.distribution import Clusterd
+from mesosctl.operations.apps import exec as app_exec
+from mesosctl.operations.backup import trees
+from mesosctl.operations.backup.contents import Data, Znode
+from mesosctl.operations.restore import check_programs
+
+ROOT = Path(__file__).parents[3]
+PHRASES = {
+    "[jobs]": Capability.JOBS,
+    "[users]": Capability.USERS,
+    "[secrets]": Capability.SECRETS,
+    "registry logins": Capability.REGISTRY_LOGINS,
+    "[ingress]": Capability.INGRESS,
+    "names and VIPs": Capability.NAMES,
+    "trash": Capability.TRASH,
+    "memory limits": Capability.TASK_LIMITS,
+    "moving and restoring volumes": Capability.FILL_VOLUMES,
+    "app exec": Capability.DOCKER_EXEC,
+    "restart of Docker": Capability.DOCKER_RESTART,
+    "cgroup v2": Capability.DOCKER_ON_CGROUP_V2,
+    "CNI": Capability.IMAGES_AND_CNI,
+    "modules": Capability.MODULES,
+}
+
+
+def cluster_with(distribution):
+    host = Host(name="h1", address="192.0.2.1", roles=frozenset({Role.MASTER, Role.MARATHON, Role.AGENT}))
+    return Cluster(name="c", hosts=(host,), path=Path("i"), state_dir=Path("s"), distribution=distribution)
+
+
+def cell(capability, mesos):
+    if capability in CAPABILITIES[MarathonKind.BUNDLED] - CAPABILITIES[MarathonKind.APACHE]:
+        return "yes" if mesos is MesosKind.BUNDLED else "with the bundled Marathon"
+    return "yes" if capability in CAPABILITIES[mesos] else "no"
+
+
+def test_the_readme_agrees_with_the_table():
+    table = (ROOT / "README.md").read_text().partition("| a cluster has |")[2].partition("\n\n")[0]
+    checked = set()
+    for row in re.sub(r"\[refused\]\(.*?\)", "no", table).splitlines()[2:]:
+        subject, *cells = row.strip("| ").split(" | ")
+        named = {capability for phrase, capability in PHRASES.items() if phrase in subject}
+        assert named or "no" not in cells, subject
+        for capability in named:
+            assert cells == [cell(capability, mesos) for mesos in MesosKind], capability
+        checked |= named
+    assert checked == set(PHRASES.values())
+
+
+def test_only_the_table_compares_the_distribution_with_bundled():
+    sources = (ROOT / "mesosctl").rglob("*.py")
+    comparing = [path.name for path in sources if re.search('distribution [!=]= "bundled"', path.read_text())]
+    assert comparing == ["capabilities.py"]
+
+
+REGISTRY = {trees.REGISTRY: Znode(b"1")}
+
+
+@pytest.mark.parametrize(
+    ("distribution", "own_marathon", "backup", "refusal"),
+    [
+        ("bundled", "", Data(mesos=REGISTRY, marathon=REGISTRY), ""),
+        ("preinstalled", "", Data(mesos={}, marathon=REGISTRY), ""),
+        (Clusterd(), "", Data(mesos={}, marathon=REGISTRY), ""),
+        (Clusterd(), "apache", Data(mesos={}, marathon={}), ""),
+        (Clusterd(), "apache", Data(mesos={}, marathon=REGISTRY), "this one has Apache's Marathon"),
+        (Clusterd(), "", Data(mesos={}, marathon={}), "this one has the bundled Marathon"),
+        ("bundled", "", Data(mesos={}, marathon={}), "this one has the bundled Marathon"),
+        (Clusterd(), "", Data(mesos=REGISTRY, marathon=REGISTRY), "this one has Clusterd"),
+    ],
+)
+def test_restore_judges_marathon_and_masters_separately(monkeypatch, distribution, own_marathon, backup, refusal):
+    monkeypatch.setattr(trees, "apps", lambda data: {"/web": ""})
+    facts = {"h1": SimpleNamespace(mesos=MesosFacts(present={"marathon": own_marathon}))}
+    if refusal:
+        with pytest.raises(RefusedError, match=refusal):
+            check_programs(cluster_with(distribution), facts, backup)
+    else:
+        check_programs(cluster_with(distribution), facts, backup)
+
+
+def test_exec_refuses_only_docker_tasks_of_other_agents(monkeypatch):
+    instance = SimpleNamespace(task="web.1", tasks=["web.1"], containers=(), short="1", host="h1")
+    app = SimpleNamespace(id="/web", instances=[instance], instance=lambda name: instance)
+    monkeypatch.setattr(app_exec, "find", lambda *_: None)
+    monkeypatch.setattr(app_exec.specs, "state_of", lambda *_: app)
+
+    def entered(distribution, container_type):
+        task = {"id": "web.1", "state": "TASK_RUNNING", "container": {"type": container_type}}
+        state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
+        monkeypatch.setattr(TaskAgent, "state", lambda agent: state)
+        connection = SimpleNamespace(
+            cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: None
+        )
+        return app_exec.exec_target(connection, "web", instance="h1", container=None, agent_user=None).container
+
+    assert entered("bundled", "DOCKER") == entered(Clusterd(), "MESOS") == {"value": "c1"}
+    with pytest.raises(SessionError) as refused:
+        entered(Clusterd(), "DOCKER")
+    assert refused.value.fix.endswith("docker exec -it mesos-c1 sh")
