@@ -41,6 +41,8 @@ class Capability(Enum):
     TRASH = auto()
     FILL_VOLUMES = auto()
     """Agents receive data for a volume, which imports, moves and restores need."""
+    FORWARD_TO_AGENTS = auto()
+    """Masters pass requests on to agents, so that Marathon need not reach them for logs."""
     DOCKER_EXEC = auto()
     DOCKER_RESTART = auto()
     """Docker tasks outlive a restart of the engine."""

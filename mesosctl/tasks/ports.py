@@ -7,6 +7,7 @@ from collections.abc import Iterator
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.settings.reader import KeyPath
 from mesosctl.tasks.sections.ingress import Ingress
@@ -67,13 +68,14 @@ def of_role(cluster: Cluster, role: Role) -> tuple[Port, ...]:
             )
         case Role.AGENT:
             path = ("mesos", "agent", "port")
+            log_readers = set() if cluster.can(Capability.FORWARD_TO_AGENTS) else {Role.MARATHON}
             return (
                 Port(
                     cluster.mesos.agent.port,
                     "the agent",
                     path=path,
                     program="mesos-agent",
-                    callers=_MONITORING | {Role.MASTER},
+                    callers=_MONITORING | {Role.MASTER} | log_readers,
                     for_users=True,
                 ),
             )

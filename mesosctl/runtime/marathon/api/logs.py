@@ -56,7 +56,9 @@ class Logs:
         if context.master is None or context.archive.framework_id is None:
             raise ApiError(503, "Marathon is not connected to a master, through which it reads logs")
         login = request.headers.get(hdrs.AUTHORIZATION)
-        async with open_file(context.master, login, context.archive.framework_id, place, name) as file:
+        async with open_file(
+            context.master, login, context.archive.framework_id, place, name, asks_agent=context.flags.apache_mesos
+        ) as file:
             if file is None and ended:
                 raise ApiError(404, f"The sandbox of {place.task_id} is no longer available on {place.host}")
             if file is None:  # the task is still staging

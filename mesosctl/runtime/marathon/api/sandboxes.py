@@ -1,13 +1,15 @@
-"""Reads files in the sandboxes of tasks through the master, which passes the requests on (`master/agent_files.py`).
+"""Reads files in the sandboxes of tasks.
 
-They carry the login of Marathon's client, never Marathon's own: the agent decides who may read a sandbox.
+The bundled master passes the requests on (`master/agent_files.py`). Apache's does not, so Marathon asks its agents.
+
+Requests carry the login of Marathon's client, never Marathon's own: the agent decides who may read a sandbox.
 """
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
-from typing import NamedTuple
+from typing import NamedTuple, Protocol
 
 import aiohttp
 import msgspec
@@ -21,6 +23,8 @@ from mesosctl.runtime.tls import Client
 _TIMEOUT = aiohttp.ClientTimeout(total=30, sock_connect=5)
 _SMALL_BYTES = 1024
 """Read of an answer that is not a file."""
+_JSON_BYTES = 2**22
+"""Read of the description of an agent, or of a piece of a file in base64."""
 
 
 class LeadingMaster(NamedTuple):
@@ -36,7 +40,35 @@ class _Size(msgspec.Struct):
     offset: int
 
 
-class SandboxFile:
+class _Agent(msgspec.Struct):
+    id: str
+    pid: str
+    hostname: str
+
+
+class _Agents(msgspec.Struct):
+    slaves: list[_Agent]
+
+
+class _Piece(msgspec.Struct):
+    size: int
+    data: bytes = b""
+
+
+class _ReadFile(msgspec.Struct):
+    read_file: _Piece
+
+
+class SandboxFile(Protocol):
+    size: int
+
+    async def measure(self) -> bool:
+        """Set `size`. Returns whether the file exists."""
+
+    async def read(self, start: int, end: int) -> bytes: ...
+
+
+class _FileThroughMaster:
     def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace, path: str) -> None:
         self._session = session
         self._master = master
@@ -45,7 +77,6 @@ class SandboxFile:
         self.size = 0
 
     async def measure(self) -> bool:
-        """Set `size`. Returns whether the file exists."""
         body = await self._get("read", _SMALL_BYTES, {}, offset="-1")
         if body is not None:
             self.size = msgspec.json.decode(body, type=_Size).offset
@@ -70,25 +101,100 @@ class SandboxFile:
             if answer.status in (200, 206):
                 return await _at_most(answer, max_bytes)
             reason = (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip()
-        if answer.status in (401, 403):  # a 401 would make the browser forget its login for Marathon
-            raise ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
         if answer.status == 404 and self._place.agent_id in reason:
-            raise ApiError(404, f"The log is on {host}, which is not registered with the master")
+            raise _not_registered(host)
         if answer.status in (404, 416):
             return None
-        raise ApiError(502, f"Cannot read the log on {host}: {reason or f'status {answer.status}'}")
+        raise _failure(host, answer.status, reason)
+
+
+class _FileAtAgent:
+    """A file that is read with the operator API, because Apache's `/files/download` has no ranges."""
+
+    def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, agent: _Agent, path: str) -> None:
+        self._session = session
+        self._url = f"{master.url.scheme}://{agent.pid.rpartition('@')[2]}/api/v1"
+        self._tls = master.tls
+        self._host = agent.hostname
+        self._path = path
+        self.size = 0
+
+    async def measure(self) -> bool:
+        piece = await self._piece(0, 0)
+        if piece is not None:
+            self.size = piece.size
+        return piece is not None
+
+    async def read(self, start: int, end: int) -> bytes:
+        """Takes several requests if necessary, because the agent limits each answer."""
+        data = b""
+        while (offset := start + len(data)) < end:
+            piece = await self._piece(offset, end - offset)
+            if piece is None or not piece.data:
+                break
+            data += piece.data[: end - offset]
+        return data
+
+    async def _piece(self, offset: int, length: int) -> _Piece | None:
+        """None if there is no such file."""
+        try:
+            async with self._session.post(
+                self._url,
+                json={"type": "READ_FILE", "read_file": {"path": self._path, "offset": offset, "length": length}},
+                headers={hdrs.ACCEPT: "application/json"},
+                allow_redirects=False,
+                ssl=self._tls.context if self._tls else True,
+                server_hostname=self._tls.name(self._host) if self._tls else None,
+            ) as answer:
+                if answer.status == 404:
+                    return None
+                return msgspec.json.decode(await _json_body(answer, self._host), type=_ReadFile).read_file
+        except (aiohttp.ClientError, OSError, msgspec.DecodeError) as error:
+            raise _failure(self._host, 502, str(error) or "no answer in time") from None
+
+
+async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _Agent:
+    url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
+    async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
+        listed = msgspec.json.decode(await _json_body(answer, place.host), type=_Agents)
+    for agent in listed.slaves:
+        if agent.id == place.agent_id:
+            return agent
+    raise _not_registered(place.host)
+
+
+async def _json_body(answer: aiohttp.ClientResponse, host: str) -> bytes:
+    if answer.status != 200:
+        raise _failure(host, answer.status, (await _at_most(answer, _SMALL_BYTES)).decode(errors="replace").strip())
+    return await _at_most(answer, _JSON_BYTES)
+
+
+def _not_registered(host: str) -> ApiError:
+    return ApiError(404, f"The log is on {host}, which is not registered with the master")
+
+
+def _failure(host: str, status: int, reason: str) -> ApiError:
+    if status in (401, 403):  # a 401 would make the browser forget its login for Marathon
+        return ApiError(403, f"Mesos does not let this login read the sandboxes on {host}")
+    return ApiError(502, f"Cannot read the log on {host}: {reason or f'status {status}'}")
 
 
 @asynccontextmanager
 async def open_file(
-    master: LeadingMaster, login: str | None, framework_id: str, place: TaskPlace, name: str
+    master: LeadingMaster, login: str | None, framework_id: str, place: TaskPlace, name: str, *, asks_agent: bool
 ) -> AsyncIterator[SandboxFile | None]:
     """A file in the sandbox of a task, or None. `login`: an `Authorization` header. Raises ApiError."""
     headers = {hdrs.ACCEPT_ENCODING: "identity", **({hdrs.AUTHORIZATION: login} if login else {})}
     try:
         async with aiohttp.ClientSession(timeout=_TIMEOUT, headers=headers, auto_decompress=False) as session:
+            agent = await _agent_of(session, master, place) if asks_agent else None
             for sandbox in _sandboxes(place):
-                file = SandboxFile(session, master, place, f"/frameworks/{framework_id}/executors/{sandbox}/{name}")
+                path = f"/frameworks/{framework_id}/executors/{sandbox}/{name}"
+                file: SandboxFile = (
+                    _FileAtAgent(session, master, agent, path)
+                    if agent
+                    else _FileThroughMaster(session, master, place, path)
+                )
                 if await file.measure():
                     yield file
                     return
