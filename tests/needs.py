@@ -45,6 +45,7 @@ OF_TESTS = {
     "integration/*_of_another_user": (HOSTS,),
     "unit/cli/test_lab.py::test_an_engine_ends": (HOSTS,),
     "unit/components/*::test_apaches_start_scripts_are_replaced": (ROOT,),
+    "unit/components/*::test_an_expired_key": ("gpgv",),
     "unit/components/*::test_git_reads": ("git",),
     "unit/components/*::test_hosts_without_systemd_get": ("shellcheck",),
     "unit/protocol/test_golden_replay.py::*agent/GET_files_browse": (ROOT,),  # the recorded files belong to root

@@ -8,6 +8,7 @@ from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
 
 FOLDER = "/etc/apt/keyrings"
+LISTS = "/var/lib/apt/lists"
 _TEXT = "PGP PUBLIC KEY BLOCK"
 # apt tells by the ending .asc that a key is text. Many repositories offer a binary one, which begins with a tag of
 # OpenPGP for a public key; a proxy's page of text instead of the key would only show as a missing signature.
@@ -28,17 +29,38 @@ if ! grep -q {text} {new}; then
 	}} >{new}.text && mv {new}.text {new} || exit
 fi
 mv {new} {path}"""
+# A host may lack gpg, so this asks what apt asks: gpgv, about the lists that the key has signed. An expired key counts
+# as a change only if a better one is offered, or else no run could succeed until its owner renews it.
+_IS_CURRENT = """(
+_keys=$(mktemp -d) || exit 0
+trap 'rm -rf "$_keys"' EXIT
+expired() {{
+	tr -d '\\r' <"$1" | grep -E '^[A-Za-z0-9+/]+=*$' | base64 -d >"$_keys/ring.gpg"
+	find {lists} -maxdepth 1 -name '*InRelease' \\
+		-exec gpgv --homedir "$_keys" --keyring "$_keys/ring.gpg" --status-fd 1 {{}} ';' | grep -q ' EXPKEYSIG '
+}} 2>/dev/null
+expired {path} || exit 0
+if ({download}) >/dev/null 2>&1 && ! expired "$_keys/offered"; then exit 1; fi
+echo {note}
+)"""
 
 
-def signing_key(cluster: Cluster, name: str, *, address: str, path: str, revert: str) -> Command:
-    """Downloads a key to a `path` below FOLDER that ends in .asc, unless it is there."""
+def signing_key(cluster: Cluster, name: str, *, address: str, path: str, revert: str, renews: bool = False) -> Command:
+    """Downloads a key to a `path` below FOLDER that ends in .asc, unless it is there.
+
+    `renews`: it is downloaded again once it has expired.
+    """
+    check = f"grep -qs {sh(_TEXT)} {path}"
+    if renews:
+        note = sh(f"note: the {name} has expired, and no newer one could be fetched, so apt cannot update that source")
+        download = _download(cluster, address, '"$_keys"/offered')
+        check += " && " + _IS_CURRENT.format(lists=LISTS, path=path, download=download, note=note)
+    apply = f"umask 022 && mkdir -p {FOLDER} && {_download(cluster, address, path)}"
+    return Command(name=name, check=check, apply=apply, revert=revert)
+
+
+def _download(cluster: Cluster, address: str, path: str) -> str:
     variables = " ".join(f"{name}={sh(value)}" for name, value in environment(cluster))
     wrong = sh(f"{address} is not a signing key: open it in a browser, and correct the address")
-    return Command(
-        name=name,
-        check=f"grep -qs {sh(_TEXT)} {path}",
-        apply=f"umask 022 && mkdir -p {FOLDER} && "
-        f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"
-        + _AS_TEXT.format(text=sh(_TEXT), new=f"{path}.new", path=path, wrong=wrong),
-        revert=revert,
-    )
+    fetch = f"{variables} /usr/lib/apt/apt-helper download-file {sh(address)} {path}.new || exit"
+    return fetch + _AS_TEXT.format(text=sh(_TEXT), new=f"{path}.new", path=path, wrong=wrong)

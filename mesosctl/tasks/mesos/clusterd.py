@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
+from mesosctl.model.capabilities import MesosKind
 from mesosctl.model.distribution import Clusterd, MesosPackages
 from mesosctl.problems import Problem
 
@@ -41,6 +42,16 @@ def runs_on(cluster: Cluster, facts: Facts) -> bool:
     """Whether a host's Mesos is or will be Clusterd. Only the package tells: the programs say Mesos 1.11.0."""
     source = cluster.distribution
     return source.is_clusterd if isinstance(source, MesosPackages) else source == "preinstalled" and facts.clusterd
+
+
+def control_group(cluster: Cluster, host: Host) -> str:
+    """The control group without which Clusterd's agent aborts at its first task outside Docker; "" for other agents.
+
+    The agent creates it only with `agent_subsystems`, which would also move it out of its unit's group.
+    """
+    if cluster.mesos_kind is not MesosKind.CLUSTERD:
+        return ""
+    return f"/sys/fs/cgroup/{cluster.agent(host).flags.get('cgroups_root', 'mesos').strip('/')}"
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:

@@ -275,7 +275,7 @@ def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts)
         path = f"{KEYS}{hashlib.sha256(key.encode()).hexdigest()[:8]}.asc"
         revert = f"rm -f {KEYS}*.asc"
         prerequisites.append(
-            signing_key(cluster, "signing key of Mesos' packages", address=key, path=path, revert=revert)
+            signing_key(cluster, "signing key of Mesos' packages", address=key, path=path, revert=revert, renews=True)
         )
         key = path
     content = render(SOURCES[1:], Repository(source.repository, key))

@@ -19,7 +19,7 @@ from mesosctl.resources.program import without_comments
 from mesosctl.resources.types import Command, File, FileReverted, Resource, Service, ServiceRemoved
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.local_http import basic, get
-from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.mesos import clusterd, logins
 from mesosctl.tasks.mesos.configuration import PROGRAMS, agent_flags, configuration_directory, master_flags, programs_of
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.templates import render
@@ -48,6 +48,8 @@ class MesosUnit(NamedTuple):
     """Their file systems are mounted before the service starts."""
     mount_points: tuple[str, ...]
     """The service does not start while one is not mounted: a database would find its volume empty."""
+    control_group: str
+    """Created before each start of the agent; "" for none."""
 
 
 class HelperScript(NamedTuple):
@@ -95,6 +97,7 @@ def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
         nofile=cluster.limits.nofile,
         directories=tuple(dict.fromkeys(directories)),
         mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
+        control_group=clusterd.control_group(cluster, host),
     )
 
 

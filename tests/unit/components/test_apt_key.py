@@ -49,3 +49,26 @@ def test_a_page_in_place_of_a_key_is_refused(tmp_path: Path, monkeypatch: pytest
     assert done.returncode == 1
     assert done.stdout == f"{tmp_path}/offered is not a signing key: open it in a browser, and correct the address\n"
     assert not path.exists()
+
+
+def test_an_expired_key_is_replaced_once_a_renewed_one_is_offered(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The data are a key that expired in 2020, the same key without an end, and a list that it signed in time."""
+    data = Path(__file__).parents[2] / "data" / "apt_key"
+    monkeypatch.setattr(apt_key, "FOLDER", str(tmp_path))
+    monkeypatch.setattr(apt_key, "LISTS", str(data))
+    path = tmp_path / "mesos.asc"
+    path.write_bytes((data / "expired.asc").read_bytes())
+
+    def run(part: str, offered: str) -> tuple[int, bool]:
+        key = apt_key.signing_key(CLUSTER, "key", address=str(data / offered), path=str(path), revert="", renews=True)
+        program = getattr(key, part).replace("/usr/lib/apt/apt-helper download-file", "cp")
+        done = subprocess.run(["sh", "-c", program], capture_output=True, text=True, check=False)
+        return done.returncode, done.stdout.startswith("note: the key has expired")
+
+    assert run("check", "expired.asc") == run("check", "missing") == (0, True)
+    assert run("check", "renewed.asc") == (1, False)
+    assert path.read_bytes() == (data / "expired.asc").read_bytes()
+    assert run("apply", "renewed.asc") == (0, False)
+    assert run("check", "missing") == (0, False)

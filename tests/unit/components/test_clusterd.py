@@ -12,11 +12,11 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts, assumed
 from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.load import load_inventory
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
 from mesosctl.problems import Severity
 from mesosctl.resources.types import File, Packages
-from mesosctl.tasks import safety_checks
-from mesosctl.tasks.mesos import configuration, package
+from mesosctl.tasks import ports, safety_checks
+from mesosctl.tasks.mesos import configuration, package, service
 
 DEBIAN = assumed("debian")
 UBUNTU = replace(DEBIAN, os_id="ubuntu", os_version="24.04", os_codename="noble")
@@ -97,3 +97,24 @@ def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
     facts = {"h": replace(DEBIAN, clusterd=installed, cgroup=cgroup)}
     results = findings(loaded(tmp_path, f"distribution: {distribution}"), facts, {})
     assert [result.severity for result in results if result.id == "cgroups"] == [severity]
+
+
+@pytest.mark.parametrize(
+    ("lines", "groups"),
+    [
+        ([MIRRORED], ["/sys/fs/cgroup/mesos"]),
+        ([MIRRORED, "mesos: {agent: {flags: {cgroups_root: tasks}}}"], ["/sys/fs/cgroup/tasks"]),
+        ([], []),
+    ],
+)
+def test_the_agents_unit_creates_its_control_group(tmp_path: Path, lines: list[str], groups: list[str]) -> None:
+    cluster = loaded(tmp_path, *lines)
+    files = "".join(
+        item.content for item in service.resources(cluster, cluster.hosts[0], DEBIAN) if isinstance(item, File)
+    )
+    assert [line.split()[-1].strip('"') for line in files.splitlines() if line.startswith("ExecStartPre")] == groups
+
+
+def test_marathon_may_reach_the_agents_only_where_it_reads_logs_from_them(tmp_path: Path) -> None:
+    assert Role.MARATHON in ports.of_role(loaded(tmp_path, MIRRORED), Role.AGENT)[0].callers
+    assert Role.MARATHON not in ports.of_role(loaded(tmp_path), Role.AGENT)[0].callers
