@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.text import bracketed
+from mesosctl.text import bracketed, printable
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 
@@ -158,6 +158,8 @@ class Tail:
                 where=self._server.url,
                 fix="use --agent-user NAME or --agent-user NAME:env:VARIABLE",
             )
+        if answer.status == 400 and (reason := answer.body[:500].decode(errors="replace").strip()):
+            raise SandboxError(f"refuses to read {self._name}: {printable(reason)}", where=self._server.url)
         try:
             document = answer.json if answer.status == 200 else None
         except ValueError:

@@ -21,7 +21,7 @@ from mesosctl.marathon_model.field_table import TABLES, Ignored, Implemented, Ki
 from mesosctl.marathon_model.group import RunSpec
 from mesosctl.marathon_model.output import app_json, pod_json
 from mesosctl.marathon_model.pod import Pod
-from mesosctl.marathon_model.secrets import SECRETS_OFF, secret_violations
+from mesosctl.marathon_model.secrets import SECRETS_OFF, SECRETS_UNSUPPORTED, secret_violations
 from mesosctl.marathon_model.stated_strategy import with_strategy_noted
 from mesosctl.marathon_model.validation import validate
 from mesosctl.marathon_model.validation_limits import excess
@@ -225,7 +225,7 @@ def _empty(value: object, depth: int = 0) -> bool:
 
 def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
-        yield Violation("/secrets", SECRETS_OFF)
+        yield Violation("/secrets", SECRETS_UNSUPPORTED if setup.apache_mesos else SECRETS_OFF)
     yield from secret_violations(spec)
     yield from _unusable_texts(spec)
     yield from _labels(spec.labels, "/labels")

@@ -152,7 +152,7 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ()
 
     def plan(self, context: Context) -> ImportPlan:
-        fix = "scale the app to 0, and unpack the file into the volume; `mesosctl volume list -o json` has its path"
+        fix = "scale the app to 0, and unpack the file into the volume; `mesosctl volume list` shows its path"
         require_filling(context.cluster, "nothing was imported", fix)
         users = VolumeUsers.ask(context, measured_holdings(context))
         volume = self.choice.among(users.volumes())

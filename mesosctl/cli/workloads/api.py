@@ -43,7 +43,7 @@ def api(
 ) -> ExitCode:
     """Send a request to the leading master or Marathon, with the cluster's CA and login, and print the response.
 
-    /v2/..., /ping, /metrics and /logging go to Marathon, all other paths to the master. The exit code is 1 unless the
+    /v0/... to /v2/..., /ping, /metrics and /logging go to Marathon, others to the master. The exit code is 1 unless the
     status is 2xx.
 
     \b

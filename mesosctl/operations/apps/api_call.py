@@ -13,7 +13,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.transport.http import HttpServer
 
-_MARATHON_PATH = re.compile(r"/v2(/|$)|/(ping|metrics|logging)/?$")
+_MARATHON_PATH = re.compile(r"/v[012](/|$)|/(ping|metrics|logging)/?$")
 _HTTP_TOKEN = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
 _READ_ONLY_CALL = re.compile(r"GET_\w+|SUBSCRIBE|LIST_FILES|READ_FILE")
 _JSON = "application/json"

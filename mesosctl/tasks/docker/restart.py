@@ -17,9 +17,17 @@ from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
 from mesosctl.tasks.docker import daemon_json
 from mesosctl.templates.filters import sh
 
+TASKS_RESTART = (
+    "Docker tasks, which fail and are replaced when Docker restarts; their old containers may keep running beside the "
+    "new ones (docs/apache-mesos.md#restarts-of-docker)"
+)
 
-def resources(facts: Facts) -> list[Resource]:
-    """The restart, if the host needs one, with its preparation and clean-up."""
+
+def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
+    """The restart, if the host needs one, with its preparation and clean-up.
+
+    `fails_tasks`: the host's executors watch an attached `docker run`, which ends with the daemon despite live-restore.
+    """
     engine = facts.docker_engine
     client = engine.client or "docker"
     service = Service(
@@ -40,14 +48,18 @@ def resources(facts: Facts) -> list[Resource]:
         check=f"{head}! due || answers",
         apply="echo 'see its log'; false",
     )
-    return [answers, *_before(engine, head), service, settled]
+    return [answers, *_before(engine, head, fails_tasks), service, settled]
 
 
-def _before(engine: DockerFacts, head: str) -> list[Resource]:
+def _before(engine: DockerFacts, head: str, fails_tasks: bool) -> list[Resource]:
     if broken := daemon_json.mistake(engine.settings):
         name = f"{engine.config} is not valid ({broken}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{head}! due", apply="echo 'repair that file first'; false")]
     reason = why_containers_end(engine)
+    if not reason and fails_tasks:
+        # Live-restore still protects the containers that are not tasks. A plan shows this even if it is already on.
+        check = f"{head}! due || {{ live_restore true && prepared; }}"
+        return [AroundRestart(name=TASKS_RESTART, check=check, apply=f"{head}keep_containers")]
     if not reason:
         keep = AroundRestart(
             name="live-restore while Docker restarts, so that containers keep running",

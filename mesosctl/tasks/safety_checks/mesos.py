@@ -116,9 +116,9 @@ def _left_behind(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Probl
         yield Problem(
             "mesos-master-left",
             (),
-            f"{some(gone, 'masters')} had a master and is no longer in the inventory: nothing would stop it, and too "
+            f"{some(gone, 'masters')} would leave the cluster with its master still running, and too "
             "many masters for the quorum can corrupt the replicated log",
-            "put the host back into the inventory without the role master, run `mesosctl bootstrap`, which stops its "
+            "list the host in the inventory without the role master, run `mesosctl bootstrap`, which stops its "
             "master, then remove it; or, if it is permanently switched off, accept this",
             may_be_accepted=True,
         )

@@ -23,6 +23,7 @@ from mesosctl.marathon_model import (
 )
 from mesosctl.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
 from mesosctl.marathon_model.field_table import TOTAL_SECRETS
+from mesosctl.marathon_model.secrets import SECRETS_UNSUPPORTED
 from mesosctl.marathon_model.validation_limits import room_for_one_more
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
@@ -66,7 +67,7 @@ class SecretRoutes:
     async def index(self, request: web.Request) -> web.Response:
         login, sealed = limited_login(request), self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
-            raise ApiError(422, SECRETS_OFF)
+            raise ApiError(422, SECRETS_UNSUPPORTED if self._context.flags.apache_mesos else SECRETS_OFF)
         names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
         uses = self._uses()
         return answer(request, SecretList(tuple(self._status(name, uses[name]) for name in names)))
