@@ -23,7 +23,7 @@ from mesosctl.clients.volumes import (
 )
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 
 
 def id_prefix(app: str) -> str:

@@ -11,8 +11,7 @@ from mesosctl.errors import MesosctlError, Severity
 from mesosctl.inventory import editions, host_settings, spec_lists
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Host, Keys, Mesos, NoProxy, Proxy, Role, Secret, Ssh, Tls
-from mesosctl.model.capabilities import Capability
-from mesosctl.model.distribution import Clusterd
+from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.model.known_hosts import KnownHosts
 from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home

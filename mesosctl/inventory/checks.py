@@ -14,8 +14,7 @@ from mesosctl.errors import Severity
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability, MesosKind
-from mesosctl.model.distribution import Clusterd
+from mesosctl.model.distribution import Capability, Clusterd, MesosKind
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader

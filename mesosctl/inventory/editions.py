@@ -16,7 +16,7 @@ from typing import Any
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, FirewallMode, Role
-from mesosctl.model.capabilities import Capability, MesosKind
+from mesosctl.model.distribution import Capability, MesosKind
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader

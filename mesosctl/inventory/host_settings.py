@@ -12,7 +12,7 @@ from typing import Any
 
 from mesosctl import model
 from mesosctl.model import Cluster, Disk, DiskType, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.settings import flags, host_range
 from mesosctl.settings import formats as form
 from mesosctl.settings.flag_values import FlagValue

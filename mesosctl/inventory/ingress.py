@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.errors import Severity
 from mesosctl.inventory.server_certificates import chain_flaw, missing_issuer
 from mesosctl.model import Cluster, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
 

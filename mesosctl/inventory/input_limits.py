@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.model import Cluster
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import SettingsReader
 

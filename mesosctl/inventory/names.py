@@ -7,7 +7,7 @@ from ipaddress import IPv4Network, ip_address
 
 from mesosctl.errors import Severity
 from mesosctl.model import Cluster, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
 
 

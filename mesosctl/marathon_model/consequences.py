@@ -19,6 +19,8 @@ class ClusterServices(NamedTuple):
 
     ingress: IngressFacts | None = None
     has_names: bool = False
+    can_have_names: bool = True
+    """False with the agents of Apache Mesos or Clusterd."""
 
 
 def consequences(

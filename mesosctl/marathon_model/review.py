@@ -24,7 +24,7 @@ from mesosctl.marathon_model.job import JobSpec, job_app
 from mesosctl.marathon_model.job_admission import job_field
 from mesosctl.marathon_model.mistakes.data import DataBehindVips, host_paths
 from mesosctl.marathon_model.mistakes.fields import lost_fields
-from mesosctl.marathon_model.mistakes.labels import hidden_paths, ingress_labels, unshared_tasks, vips
+from mesosctl.marathon_model.mistakes.labels import hidden_paths, ingress_labels, unshared_tasks, unsupported_vips, vips
 from mesosctl.marathon_model.mistakes.notice import Notice
 from mesosctl.marathon_model.mistakes.references import dangling
 from mesosctl.marathon_model.type_errors import explain
@@ -120,6 +120,7 @@ class ChangeReview:
                 unshared_tasks(spec, root) if self._services.ingress else (),
                 hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
                 vips(spec, has_names=self._services.has_names),
+                () if self._services.can_have_names else unsupported_vips(spec),
                 dangling(spec, root),
             )
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)

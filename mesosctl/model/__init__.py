@@ -15,9 +15,18 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from mesosctl.errors import InventoryError
 from mesosctl.frozen import frozen
-from mesosctl.model.capabilities import CAPABILITIES, Capability, MesosKind, mesos_kind_of
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Bundle, MesosPackages, MesosTarball, Platform, Tarball
+from mesosctl.model.distribution import (
+    CAPABILITIES,
+    Bundle,
+    Capability,
+    MesosKind,
+    MesosPackages,
+    MesosTarball,
+    Platform,
+    Tarball,
+    mesos_kind_of,
+)
 from mesosctl.model.origins import Origins
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users

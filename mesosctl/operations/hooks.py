@@ -9,7 +9,7 @@ from mesosctl import tasks
 from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Role, TlsPhase
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.operations import ensemble, principal
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Stage

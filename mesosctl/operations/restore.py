@@ -12,7 +12,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
-from mesosctl.model.capabilities import MarathonKind
+from mesosctl.model.distribution import MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations import orphaned_workloads, recovery_steps, services

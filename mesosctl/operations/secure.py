@@ -14,7 +14,7 @@ from enum import StrEnum
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import edit
 from mesosctl.model import MOVING, Cluster
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR, Vault
 from mesosctl.operations import record, workflow

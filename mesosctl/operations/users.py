@@ -14,7 +14,7 @@ from mesosctl.facts import Facts
 from mesosctl.logins import hash_password
 from mesosctl.marathon_model import absolute, well_formed
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.model.users import NAME, Level, UserRecord, Users, merge_users
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
 from mesosctl.operations.context import Context

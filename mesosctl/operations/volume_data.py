@@ -17,7 +17,7 @@ from mesosctl.clients.volumes import NotFoundOnAgent, Volume
 from mesosctl.engine.command import PATH
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import Context
 from mesosctl.polling import wait_until
 from mesosctl.text import printable

@@ -10,7 +10,7 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.tasks.mesos.configuration import agent_flags

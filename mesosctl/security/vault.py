@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability, MesosKind
+from mesosctl.model.distribution import Capability, MesosKind
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
     AGENT,

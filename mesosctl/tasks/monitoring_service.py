@@ -15,8 +15,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
-from mesosctl.model.distribution import Tarball
+from mesosctl.model.distribution import Capability, Tarball
 from mesosctl.resources.types import (
     Account,
     Command,

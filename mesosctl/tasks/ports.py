@@ -7,8 +7,8 @@ from collections.abc import Iterator
 
 from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import KeyPath
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring

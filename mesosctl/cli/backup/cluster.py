@@ -34,7 +34,7 @@ from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.text import plural, some
 
 if TYPE_CHECKING:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import MesosKind
+from mesosctl.model.distribution import MesosKind
 from mesosctl.operations.upgrade.canary import CanaryFailure
 from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions
 from mesosctl.operations.upgrade.steps import Former

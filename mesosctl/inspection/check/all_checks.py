@@ -25,7 +25,7 @@ from mesosctl.inspection.check import (
 )
 from mesosctl.inspection.check import host as host_checks
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem, Severity
 from mesosctl.report import HostFailure
 from mesosctl.tasks import certificate_expiry

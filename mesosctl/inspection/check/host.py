@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from mesosctl.engine.lock_holder import UNLOCK
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role, SelinuxMode
-from mesosctl.model.capabilities import MesosKind
+from mesosctl.model.distribution import MesosKind
 from mesosctl.problems import Problem
 from mesosctl.tasks import components, java, tools
 from mesosctl.tasks.docker import engine as docker

@@ -7,7 +7,7 @@ from functools import partial
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Hardening, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import OPERATOR
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.common import is_address

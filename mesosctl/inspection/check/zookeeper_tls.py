@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role, TlsPhase
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks.zookeeper import tls
 

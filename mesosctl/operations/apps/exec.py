@@ -20,7 +20,7 @@ from mesosctl.clients.task_session import (
 from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 
 __all__ = ["SHELL", "CannotRunError", "ExecTarget", "exec_target"]
 

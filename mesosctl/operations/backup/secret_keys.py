@@ -5,7 +5,7 @@ from __future__ import annotations
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.model.secret_keys import FILE, SecretKeys, parse_keys
 from mesosctl.model.state import ClusterState
 from mesosctl.operations import secret_key_file

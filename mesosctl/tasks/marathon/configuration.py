@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import MesosKind
+from mesosctl.model.distribution import MesosKind
 from mesosctl.resources.types import Command, File, FileReverted, Resource, ServiceRemoved
 from mesosctl.settings.references import MARATHON_SECRETS
 from mesosctl.tasks.common import endpoint, zookeeper_url

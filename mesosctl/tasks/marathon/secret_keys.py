@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.model.secret_keys import FILE, format_keys, merge_keys
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import configuration_directory

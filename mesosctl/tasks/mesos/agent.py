@@ -9,7 +9,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.frozen import frozen
 from mesosctl.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks import runtime_programs, set_aside

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, Resource
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered

@@ -6,8 +6,7 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
-from mesosctl.model.capabilities import MesosKind
-from mesosctl.model.distribution import Clusterd, MesosPackages
+from mesosctl.model.distribution import Clusterd, MesosKind, MesosPackages
 from mesosctl.problems import Problem
 
 SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}

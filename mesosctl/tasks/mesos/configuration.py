@@ -14,9 +14,8 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
-from mesosctl.model.capabilities import Capability, MesosKind
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Clusterd, MesosTarball
+from mesosctl.model.distribution import Capability, Clusterd, MesosKind, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
 from mesosctl.tasks import runtime_programs

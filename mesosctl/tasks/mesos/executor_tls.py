@@ -11,7 +11,7 @@ import json
 from collections.abc import Mapping
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import MesosKind
+from mesosctl.model.distribution import MesosKind
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos.security import CIPHERS

@@ -5,8 +5,8 @@ from __future__ import annotations
 import json
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Capability
 
 UNNAMED = "default"
 """Mesos needs both a zone and a region. This stands for the one that the inventory leaves out."""

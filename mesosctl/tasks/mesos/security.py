@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
-from mesosctl.model.capabilities import Capability, MesosKind
+from mesosctl.model.distribution import Capability, MesosKind
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, Vault, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address

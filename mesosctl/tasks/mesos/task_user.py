@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Account, Command, Resource
 from mesosctl.templates.filters import sh
 

@@ -9,8 +9,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import METRICS
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.certificate_expiry import NOTICE

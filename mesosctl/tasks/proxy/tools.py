@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.tasks import no_proxy, socat
 from mesosctl.tasks.common import NoInput, User, user_of

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import Capability
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem, merged
 from mesosctl.tasks.mesos import agent_identity, offered, tarball
 from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration

@@ -6,8 +6,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.model.capabilities import Capability, MarathonKind, MesosKind
-from mesosctl.model.distribution import MesosTarball
+from mesosctl.model.distribution import Capability, MarathonKind, MesosKind, MesosTarball
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.mesos.tarball import APACHE, BUNDLED, runtime_of
 

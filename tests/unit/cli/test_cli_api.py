@@ -17,6 +17,7 @@ LOGIN = {"MESOSCTL_USER": "ann", "MESOSCTL_PASSWORD": "secret"}
     [
         ("v2/apps?embed=apps.tasks", None, "marathon", False),
         ("/v2/apps", b"{}", "marathon", True),
+        ("/v1/jobs", None, "marathon", False),
         ("/metrics", None, "marathon", False),
         ("/metrics/snapshot", None, "master", False),
         ("/logging/toggle?level=1", None, "master", True),

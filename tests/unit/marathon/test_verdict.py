@@ -469,3 +469,11 @@ def test_a_host_name_without_a_certificate_gets_a_warning(name: str, is_warned: 
     services = ClusterServices(IngressFacts(has_https=True, certified=("*.example",)))
     warnings = previewed(labelled(HAPROXY_0_VHOST=name), services=services).warnings
     assert any("no certificate" in warning.message for warning in warnings) is is_warned
+
+
+@pytest.mark.parametrize(("can_have_names", "warnings"), [(True, []), (False, ["no-effect"])])
+def test_a_vip_gets_a_warning_where_none_can_be_served(can_have_names: bool, warnings: list[str]) -> None:
+    definition = web({"portMappings": [{"containerPort": 80, "labels": VIP}]}, labels={})
+    verdict = previewed(definition, services=ClusterServices(can_have_names=can_have_names))
+    assert not verdict.mistakes
+    assert [warning.code for warning in verdict.warnings] == warnings

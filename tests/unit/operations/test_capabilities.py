@@ -10,8 +10,7 @@ from mesosctl.clients.task_session import SessionError, TaskAgent
 from mesosctl.errors import RefusedError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.capabilities import CAPABILITIES, Capability, MarathonKind, MesosKind
-from mesosctl.model.distribution import Clusterd
+from mesosctl.model.distribution import CAPABILITIES, Capability, Clusterd, MarathonKind, MesosKind
 from mesosctl.operations.apps import exec as app_exec
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Znode
@@ -63,7 +62,7 @@ def test_the_readme_agrees_with_the_table():
 def test_only_the_table_compares_the_distribution_with_bundled():
     sources = (ROOT / "mesosctl").rglob("*.py")
     comparing = [path.name for path in sources if re.search('distribution [!=]= "bundled"', path.read_text())]
-    assert comparing == ["capabilities.py"]
+    assert comparing == ["distribution.py"]
 
 
 REGISTRY = {trees.REGISTRY: Znode(b"1")}

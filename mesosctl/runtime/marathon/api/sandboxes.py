@@ -40,14 +40,14 @@ class _Size(msgspec.Struct):
     offset: int
 
 
-class _Agent(msgspec.Struct):
+class _ListedAgent(msgspec.Struct):
     id: str
     pid: str
     hostname: str
 
 
 class _Agents(msgspec.Struct):
-    slaves: list[_Agent]
+    slaves: list[_ListedAgent]
 
 
 class _Piece(msgspec.Struct):
@@ -111,7 +111,7 @@ class _FileThroughMaster:
 class _FileAtAgent:
     """A file that is read with the operator API, because Apache's `/files/download` has no ranges."""
 
-    def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, agent: _Agent, path: str) -> None:
+    def __init__(self, session: aiohttp.ClientSession, master: LeadingMaster, agent: _ListedAgent, path: str) -> None:
         self._session = session
         self._url = f"{master.url.scheme}://{agent.pid.rpartition('@')[2]}/api/v1"
         self._tls = master.tls
@@ -153,7 +153,7 @@ class _FileAtAgent:
             raise _failure(self._host, 502, str(error) or "no answer in time") from None
 
 
-async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _Agent:
+async def _agent_of(session: aiohttp.ClientSession, master: LeadingMaster, place: TaskPlace) -> _ListedAgent:
     url = master.url.with_path("/slaves").with_query(slave_id=place.agent_id)
     async with session.get(url, allow_redirects=False, ssl=master.tls.context if master.tls else True) as answer:
         listed = msgspec.json.decode(await _json_body(answer, place.host), type=_Agents)

@@ -73,7 +73,11 @@ class VerdictRoutes:
     def _services(self) -> ClusterServices:
         marathon = self._context.marathon
         unreported = IngressFacts() if marathon.has_ingress else None
-        return ClusterServices(marathon.serving.facts() or unreported, marathon.has_names)
+        return ClusterServices(
+            marathon.serving.facts() or unreported,
+            marathon.has_names,
+            can_have_names=not self._context.flags.apache_mesos,
+        )
 
 
 async def _pause(request: web.Request) -> None:
