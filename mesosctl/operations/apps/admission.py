@@ -69,6 +69,12 @@ def lost_fields(verdict: Verdict, accepted: Collection[str]) -> tuple[Finding, .
     return tuple(finding for finding in verdict.warnings if finding.code in _LOST and finding.code not in accepted)
 
 
+def data_risks(verdict: Verdict) -> tuple[Finding, ...]:
+    """The findings by which clients may miss their data. The result repeats them, since few read the top of a log."""
+    codes = (Code.UNPINNED_HOST_PATH, Code.EMPTY_VOLUME, Code.SPLIT_DATA)
+    return tuple(finding for finding in (*verdict.mistakes, *verdict.warnings) if finding.code in codes)
+
+
 def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdict:
     """The verdict, with a warning for each lost field of definitions that Marathon was not asked about."""
     if not definitions:

@@ -14,7 +14,7 @@ from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_kept_now
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
 from mesosctl.marathon_model.answers.ports import PORT_CLOSED
-from mesosctl.operations.apps.admission import known_unserved, lost_fields
+from mesosctl.operations.apps.admission import data_risks, known_unserved, lost_fields
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -70,6 +70,7 @@ class AppsRelease:
             known_unserved=known_unserved(plan.verdict),
             asked_for_none={change.id for change in plan.changes if change.asks_for_none},
             lost_fields=self._lost_fields,
+            risks=data_risks(plan.verdict),
         )
 
     def deploy(self) -> None:

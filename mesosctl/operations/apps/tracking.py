@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
@@ -14,6 +15,7 @@ from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.required_ports import RequiredPorts
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
 from mesosctl.marathon_model.answers.release import PATIENCE
+from mesosctl.marathon_model.answers.status import AppWarning
 from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.operations.apps.events import (
     Advice,
@@ -43,7 +45,7 @@ class WaitOptions:
 class DeploymentTracker:
     """`known_unserved`: see `Judgement`. `asked_for_none`: the apps that are meant to have no instances.
 
-    `lost_fields`: what the definitions ask for without effect.
+    `lost_fields`: what the definitions ask for without effect. `risks`: warnings to repeat in the result.
     """
 
     def __init__(
@@ -55,6 +57,7 @@ class DeploymentTracker:
         known_unserved: Collection[str] = (),
         asked_for_none: Collection[str] = (),
         lost_fields: Sequence[Finding] = (),
+        risks: Sequence[Finding] = (),
     ) -> None:
         self.connection = connection
         self.emit = emit
@@ -62,6 +65,7 @@ class DeploymentTracker:
         self._known_unserved = known_unserved
         self._asked_for_none = asked_for_none
         self._lost_fields = lost_fields
+        self._risks = risks
         self._reports: list[AppReport] = []
         self.ports = RequiredPorts(connection.marathon)
         self.last = Snapshot({})
@@ -170,7 +174,7 @@ class DeploymentTracker:
                     reached=reached,
                     state=app,
                     addresses=self._addresses(app),
-                    access=access,
+                    access=replace(access, warnings=(*access.warnings, *self._warnings(id))),
                     doubts=(*self._doubts(app), *access.doubts),
                 )
             self._reports.append(report)
@@ -187,6 +191,9 @@ class DeploymentTracker:
         if self.ports.has_only_unused(app.id):
             return ()
         return tuple(map(self.connection.reachable, app.addresses))
+
+    def _warnings(self, id: str) -> list[AppWarning]:
+        return [AppWarning(code=risk.code, message=risk.message, fix=risk.fix) for risk in self._risks if risk.id == id]
 
     def _doubts(self, app: AppState) -> Iterator[str]:
         if app.crash_loop and (crashes := self.last.crashes(app)):

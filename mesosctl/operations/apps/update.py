@@ -13,7 +13,7 @@ from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find
-from mesosctl.operations.apps.admission import change_of, known_unserved, lost_fields
+from mesosctl.operations.apps.admission import change_of, data_risks, known_unserved, lost_fields
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
@@ -64,6 +64,7 @@ class UpdateApp(MarathonOperation[UpdatePlan, AppEvent, AppsOutcome]):
             known_unserved=known_unserved(plan.verdict),
             asked_for_none=[change.id] if change.asks_for_none else [],
             lost_fields=lost_fields(plan.verdict, plan.accepted),
+            risks=data_risks(plan.verdict),
         )
         tracker.ports.note_open([change.id])
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force, whole=plan.whole)
@@ -107,7 +108,9 @@ class ScaleApp(MarathonOperation[AppsPlan, AppEvent, AppsOutcome]):
 
     def apply(self, plan: AppsPlan, connection: ClusterConnection, emit: EmitAppEvent) -> AppsOutcome:
         (change,) = plan.changes
-        tracker = DeploymentTracker(connection, emit, self.options, asked_for_none=[change.id])
+        tracker = DeploymentTracker(
+            connection, emit, self.options, asked_for_none=[change.id], risks=data_risks(plan.verdict)
+        )
         deployment = specs.update(connection.marathon, change.before, change.after, force=self.force)
         reached = Reached.DEPLOYED if self.instances else Reached.SUSPENDED
         tracker.follow([change.id], deployment, f"scale {change.id} to {self.instances}", reached)

@@ -21,6 +21,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import states
 from mesosctl.definitions.files import Definition, files_in
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
+from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.connection import ClusterConnection, MarathonSelection
 from mesosctl.inspection.apps.diff import contrast, diff
 from mesosctl.inspection.apps.history import VersionHistory
@@ -30,6 +31,8 @@ from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import Snapshot
 from mesosctl.marathon_model import app_json, parse_app
 from mesosctl.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
+from mesosctl.operations.apps import tracking
+from mesosctl.operations.apps.admission import data_risks
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
 from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.text import printable
@@ -398,3 +401,14 @@ def test_an_app_that_is_not_sent_is_promised_no_restart() -> None:
     plan = planned(marathon, {"id": "/web", "cmd": "serve", "portDefinitions": [{"port": 0}]})
     assert not plan.pending
     assert plan.verdict.consequences == (Consequences("/web", "app", "none"),)
+
+
+def test_the_result_repeats_a_warning_about_data(monkeypatch: pytest.MonkeyPatch) -> None:
+    mount = {"volumes": [{"hostPath": "/srv/data", "containerPath": "data", "mode": "RW"}]}
+    verdict = planned(Stored(), {"id": "/web", "cmd": "serve", "container": mount}).verdict
+    monkeypatch.setattr(tracking, "access_of", lambda *_: AppAccess())
+    connection = SimpleNamespace(marathon=None, cluster=None, reachable=str)
+    tracker = tracking.DeploymentTracker(connection, print, tracking.WaitOptions(), risks=data_risks(verdict))
+    tracker.last = tracking.Snapshot({"/web": SimpleNamespace(id="/web", addresses=(), crash_loop=None, wanted=1)})
+    tracker.report(["/web"], tracking.Reached.DEPLOYED)
+    assert [warning.code for warning in tracker.outcome[0].access.warnings] == ["unpinned-host-path"]
