@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
 from mesosctl.model import Cluster
@@ -98,6 +99,7 @@ def without_key(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
 
 def postponed(cluster: Cluster, hosts: Collection[str]) -> Iterator[Problem]:
     """Warns of the renewals that have to wait for another control machine."""
+    yield from (replace(problem, severity=Severity.WARNING) for problem in rotation_without_key(cluster))
     if due := _beyond_this_machine(cluster, hosts, RENEWED):
         what = f"its certificate is due for renewal, but {_NO_KEY}"
         fix = "run `mesosctl bootstrap` on a machine that has it"

@@ -93,7 +93,7 @@ def test_a_renewal_waits_for_the_key(team, monkeypatch):
 def test_the_others_follow_a_rotation_without_an_import(team):
     team.ben.import_(team.anna.export())
     team.ben.run("secure --rotate --pause -y")
-    team.ci.run("plan")
+    assert "warning: another control machine has begun a rotation" in team.ci.run("plan").text
     assert "has begun a rotation" in refused(team, team.anna, "secure --rotate -y")
     team.ben.run("secure --rotate -y")
     team.anna.run("plan")

@@ -60,9 +60,11 @@ class SharedCluster(RuleBasedStateMachine):
         return all(host.is_up for host in self.hosts.values())
 
     def is_ahead_in_a_rotation(self, machine):
-        """A new key is stored before any host hears of it. A Ctrl-C in between leaves its machine a step to take."""
+        """Whether an interrupted rotation has left this machine a step that no other can take: one that it has not
+        yet told the masters, or the certificates that need its key."""
         own, shared = vault.read(machine.state), vault.parse(self.hosts.files("s1")[PASSWORDS].encode())
-        return not is_up_to(shared, own) or (shared.rotating and not own.rotating)
+        issues = len(own.generations) > 1 and own.generations[0] is own.newest and own.signer
+        return issues or not is_up_to(shared, own) or (shared.rotating and not own.rotating)
 
     def every_plan_is_empty(self):
         for machine in self.team.machines:
