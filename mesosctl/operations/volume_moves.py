@@ -17,6 +17,7 @@ from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Capability
 from mesosctl.operations.apps import volume_plan
 from mesosctl.operations.apps.drain_plan import successor_of
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
@@ -57,8 +58,7 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.without_support(workloads, names, reason)
-        if plan.losses:
-            _require_moves(context.cluster, host)
+        if plan.losses and context.cluster.can(Capability.FILL_VOLUMES):  # then it is an earlier release of ours
             raise _cannot_move(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:

@@ -275,7 +275,7 @@ def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # n
     assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
 
 
-def test_a_marathon_that_cannot_move_volumes_loses_them_only_on_request(mesosctl, world, monkeypatch):  # noqa: F811
+def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):  # noqa: F811
     def unknown_route(*_):
         raise NotFound("URI not found")
 
@@ -286,9 +286,7 @@ def test_a_marathon_that_cannot_move_volumes_loses_them_only_on_request(mesosctl
     world.marathon.request = unknown_route
     assert "mesosctl upgrade" in mesosctl("remove a1 -y", 4).err
     Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
-    assert "mesosctl upgrade" not in mesosctl("remove a1 -y", 4).err
-    assert world.wiped == []
-    mesosctl("remove a1 -y --delete-volumes")
+    assert "cannot move, because this Marathon cannot move volumes" in mesosctl("remove a1 -y").out
     assert world.wiped == ["db.1"]
 
 
