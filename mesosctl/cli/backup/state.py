@@ -81,10 +81,8 @@ def import_(
             kept = control_machine.kept(archive, target, [change.path for change in changes])
             outcome.note(changes=[{"path": str(change.path), "change": change.what} for change in changes])
             for path in kept:
-                click.echo(
-                    f"{path} was changed after this export, so it will be kept. To get the exported one, delete it "
-                    "first."
-                )
+                why = "is tracked by git" if control_machine.is_in_git(path) else "was changed after this export"
+                click.echo(f"{path} {why}, so it will be kept. To get the exported one, delete it first.")
             if not changes:
                 click.echo(
                     f"Nothing to change: this machine already has everything in {file}, made on {archive.when} by "

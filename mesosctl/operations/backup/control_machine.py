@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import json
 import os
+import subprocess
 import time
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
@@ -186,7 +187,7 @@ def apply(files: Sequence[ImportedFile], contents: Contents) -> None:
 
 
 def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list[Path]:
-    """The inventory and its files where this machine has a later content than a backup."""
+    """The inventory and its files that differ from a backup's and stay: they are newer here, or git tracks them."""
     files = {inventory: contents.inventory}
     files |= {Path(os.path.normpath(inventory.absolute().parent / name)): file for name, file in contents.files.items()}
     return [
@@ -194,6 +195,15 @@ def kept(contents: Contents, inventory: Path, written: Collection[Path]) -> list
         for path, file in files.items()
         if path not in written and path.is_file() and path.read_bytes() != file.content
     ]
+
+
+def is_in_git(path: Path) -> bool:
+    """Whether git tracks the file. False if git is not installed."""
+    real = path.resolve()
+    command = ["git", "--literal-pathspecs", "ls-files", "--error-unmatch", "--", real.name]
+    with suppress(OSError):
+        return subprocess.run(command, cwd=real.parent, capture_output=True, check=False).returncode == 0
+    return False
 
 
 def _is_kept(path: Path) -> bool:
@@ -234,7 +244,8 @@ def _revisions(contents: Contents) -> dict[str, Revision]:
 def _edited(
     path: Path, file: BackupFile, what: str, *, is_news: bool, is_damaged: bool = False
 ) -> Iterator[ImportedFile]:
-    """A file that people edit."""
+    """A file that people edit. If git tracks it, changes arrive that way, and an export's copy may well be older."""
+    is_news = is_news and not is_in_git(path)
     if not path.exists():
         yield ImportedFile(path, file, f"{what}: new")
     elif (present := path.read_bytes()) != file.content and (is_news or is_damaged or not present):

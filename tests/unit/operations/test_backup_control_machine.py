@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import subprocess
 from dataclasses import replace
 from itertools import permutations
 from pathlib import Path
@@ -98,6 +99,19 @@ def test_operators_take_turns(anna: Machine, bea: Machine) -> None:
     assert not anna.cluster.hosts_file
     assert "hosts_file" not in anna.inventory.with_name("inventory.yaml.before-import").read_text()
     assert bea.take(anna.export()) == []
+
+
+def test_files_that_git_tracks_keep_their_edits(anna: Machine, bea: Machine) -> None:
+    untracked = bea.inventory.parent / "secrets" / "proxy"
+    untracked.parent.mkdir(parents=True)
+    untracked.write_text("outdated\n")
+    edited = anna.inventory.read_text() + "  a1: {address: 192.0.2.2, roles: [agent]}\n"
+    bea.inventory.write_text(edited)
+    for words in (["init", "-q"], ["add", "inventory.yaml"]):
+        subprocess.run(["git", *words], cwd=bea.inventory.parent, check=True)
+    bea.take(anna.export())
+    assert bea.inventory.read_text() == edited
+    assert untracked.read_text() == "hidden\n"
 
 
 def test_an_old_export_changes_nothing_that_is_newer(anna: Machine, bea: Machine) -> None:
