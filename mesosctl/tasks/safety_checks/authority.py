@@ -6,13 +6,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 
-from mesosctl.model import Cluster
+from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, authorities
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.vault import RENEWED, needed
 from mesosctl.tasks import identity
 from mesosctl.tasks.sections.ingress import Ingress
+from mesosctl.text import some
 
 CLUSTER_SECURED = "cluster-secured"
 CLUSTER_SECRETS = "cluster-secrets"
@@ -64,8 +65,13 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
     if is_known and all(_is_current(vault, of_host) for of_host in related):
         return None
 
+    fix = OBTAIN
     if not has_secrets(cluster):
         what = "this machine does not have the cluster's certificates and passwords"
+        masters = [host.name for host in cluster.with_role(Role.MASTER)]
+        if masters and trusted.keys().isdisjoint(masters):
+            what += f", and could not read them from a master ({some(masters, 'in all')})"
+            fix = f"check that a master is up and that you can log in to it, and try again. Otherwise {OBTAIN}"
     elif is_known:
         what = "this machine is out of date: another one has rotated the cluster's certificates and passwords"
     else:
@@ -75,7 +81,7 @@ def _outdated_vault(cluster: Cluster, vault: Vault, own: set[Authority], trusted
             "this machine is out of date: its certificates and passwords are not those of the cluster "
             f"(the hosts' were made on {theirs} UTC, this machine's on {ours})"
         )
-    return Problem(CLUSTER_SECRETS, (), what, OBTAIN)
+    return Problem(CLUSTER_SECRETS, (), what, fix)
 
 
 def unseen(cluster: Cluster, reached: Collection[str]) -> Iterator[Problem]:

@@ -154,6 +154,14 @@ def test_an_old_checkout_neither_drops_a_host_nor_brings_one_back(team):
     assert certificate(team, "a2") not in revoked(team, "s1")
 
 
+def test_a_clone_that_reaches_no_master_is_told_so(team):
+    for name in ("s1", "s2", "s3"):
+        team.hosts[name].is_up = False
+    assert "could not read them from a master (s1, s2, s3)" in team.ci.run("plan", 4).text
+    team.hosts["s2"].is_up = True
+    assert "cluster-secrets" not in team.ci.run("plan", None).text
+
+
 def test_a_server_that_was_down_catches_up(team):
     grow(team, team.anna)
     only_up(team, "s2", "s3")
