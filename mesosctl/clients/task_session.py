@@ -114,7 +114,15 @@ class TaskAgent:
         self.connect = connect
         self.host = host
 
-    def state(self) -> Json:
+    def running_containers(self) -> dict[str, ContainerId]:
+        """The container of each running task. Raises MesosctlError."""
+        return running_containers(self._state())
+
+    def runs_in_docker(self, task: str) -> bool:
+        """Raises MesosctlError."""
+        return is_docker_task(self._state(), task)
+
+    def _state(self) -> Json:
         """Its `/state`. Raises MesosctlError."""
         with closing(self.connect()) as server:
             answer = server.get("/state")

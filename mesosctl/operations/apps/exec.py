@@ -14,8 +14,6 @@ from mesosctl.clients.task_session import (
     TaskSession,
     choose_instance,
     choose_task,
-    is_docker_task,
-    running_containers,
 )
 from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
@@ -47,8 +45,7 @@ def exec_target(
         raise SessionError(f"{app.id} has no instances", fix=see_why)
     chosen = choose_instance(app, instance)
     agent = TaskAgent(connection.agent_of(chosen, agent_user), chosen.host)
-    state = agent.state()
-    running = running_containers(state)
+    running = agent.running_containers()
     task, container_name = choose_task(app.id, chosen, container, running.__contains__)
     place = f"{app.id}, instance {chosen.short} on {chosen.host}"
     if container_name:
@@ -56,7 +53,7 @@ def exec_target(
     if task not in running:
         raise SessionError(f"{place} is not running", fix=see_why)
     cluster = connection.cluster
-    if cluster and not cluster.can(Capability.DOCKER_EXEC) and is_docker_task(state, task):
+    if cluster and not cluster.can(Capability.DOCKER_EXEC) and agent.runs_in_docker(task):
         docker_name = shlex.quote(f"mesos-{running[task]['value']}")
         raise SessionError(
             f"the agents of {cluster.mesos_kind.value} cannot run a command in a Docker task",

@@ -18,8 +18,8 @@ from mesosctl.tasks.docker import daemon_json
 from mesosctl.templates.filters import sh
 
 TASKS_RESTART = (
-    "Docker tasks, which fail and are replaced when Docker restarts; their old containers may keep running beside the "
-    "new ones (docs/apache-mesos.md#restarts-of-docker)"
+    "Docker tasks, which fail and are replaced when Docker restarts; their old containers may keep running "
+    "next to the new ones (docs/apache-mesos.md#restarts-of-docker)"
 )
 
 

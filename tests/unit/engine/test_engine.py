@@ -286,4 +286,5 @@ class TestRefusals:
         facts = {"m1": dataclasses.replace(assumed("debian"), zookeeper=its)}
         with pytest.raises(RefusedError, match="m1: its ZooKeeper has the id 9") as caught:
             refuse(safety_checks.refusals(cluster(tmp_path), facts), Accepted(["zookeeper-id"]))
-        assert "--accept" not in str(caught.value)
+        assert "to do it anyway" not in str(caught.value)
+        assert "--accept zookeeper-id has no effect" in str(caught.value)

@@ -100,7 +100,7 @@ def test_exec_refuses_only_docker_tasks_of_other_agents(monkeypatch):
     def entered(distribution, container_type):
         task = {"id": "web.1", "state": "TASK_RUNNING", "container": {"type": container_type}}
         state = {"frameworks": [{"executors": [{"container": "c1", "tasks": [task]}]}]}
-        monkeypatch.setattr(TaskAgent, "state", lambda agent: state)
+        monkeypatch.setattr(TaskAgent, "_state", lambda agent: state)
         connection = SimpleNamespace(
             cluster=cluster_with(distribution), marathon=None, command=str, agent_of=lambda *_: None
         )

@@ -62,7 +62,9 @@ def test_the_canary_has_the_new_version_before_another_host_is_touched(mesosctl,
     screen = mesosctl("bootstrap -y").out
     assert "→ 3.9.3" in screen
     assert "Canary: m1." in screen
-    others_begin = next(step for step, name in enumerate(hosts.written) if name != "m1")
+    of_the_record, later = hosts.written[: len(SERVERS)], hosts.written[len(SERVERS) :]
+    assert sorted(of_the_record) == sorted(SERVERS), "every run stores the cluster's record first"
+    others_begin = next(step for step, name in enumerate(later) if name != "m1")
     assert others_begin > 5
     assert all(KEPT in hosts[name].resources for name in SERVERS)
     assert hosts.locked == []
