@@ -89,7 +89,7 @@ def _trial(proxy: Proxy, url: ProxyUrl, status: str, detail: str) -> ProxyTrial:
             result, message = TrialResult.UNTRIED, f"the proxy was not tried ({url}): the host has no {detail}"
         case "error":
             result, message = TrialResult.UNREACHABLE, f"the proxy cannot be reached ({url}): {detail}"
-            fix = "check its address in the inventory, and any firewalls in between"
+            fix = "check its address and port, and any firewalls in between"
         case "401" | "407" if detail and "basic" not in detail.lower().split():
             result = TrialResult.UNSUPPORTED
             message = f"the proxy offers only {', '.join(detail.split())} ({url}); apt, wget and Docker need Basic"

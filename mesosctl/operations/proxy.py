@@ -74,7 +74,8 @@ def _address(url: str) -> ProxyUrl:
     try:
         address = PROXY_ADDRESS.parse(url)
     except Wrong as wrong:
-        raise UsageError(wrong.message or "this is not a proxy's URL", fix=f"give {PROXY_ADDRESS.expected}") from None
+        fix = f"give {wrong.expected or PROXY_ADDRESS.expected}"
+        raise UsageError(wrong.message or "this is not a proxy's URL", fix=fix) from None
     if address.username:
         fix = "set proxy.username and proxy.password (env:NAME or file:PATH) in the inventory"
         raise UsageError("other users of this machine could read a login on the command line", fix=fix)
@@ -96,6 +97,11 @@ class UnsetProxy(StepsOperation):
     def apply(self, plan: Plan, context: Context) -> Outcome:
         outcome = super().apply(plan, context)
         name_outdated_apps(context)
+        if context.cluster.proxy.configured:
+            context.events.warn(
+                f"warning: {context.cluster.path.name} still declares the proxy\n"
+                "  → remove `proxy` from it, or the next bootstrap sets it again"
+            )
         return outcome
 
 

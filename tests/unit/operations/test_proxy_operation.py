@@ -106,3 +106,16 @@ def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch,
     proxy.answer = answer
     printed = cli("bootstrap -y", 1)
     assert ("the proxy refused the login" in printed.out + printed.err) is is_blamed
+
+
+def test_unset_says_that_bootstrap_would_set_the_proxy_again(cli, proxy):  # noqa: F811
+    assert "inventory.yaml still declares the proxy" in cli("proxy unset -y").err
+
+
+@pytest.mark.usefixtures("hosts")
+def test_unset_has_no_advice_once_the_inventory_has_no_proxy(cli):  # noqa: F811
+    assert "still declares" not in cli("proxy unset -y").err
+
+
+def test_a_pac_file_is_refused_with_what_to_give_instead(cli, proxy):  # noqa: F811
+    assert "the proxy that the file names" in cli("proxy set http://proxy/a.pac", 64).err
