@@ -1,7 +1,7 @@
 """`--limit`: restricts a run to hosts, roles or stages.
 
 A limit is a comma-separated list of host names (`m1`, with `*` and `?` as in the shell), role names (`agent`) and stage
-names (`proxy`); several of one kind add up, and different kinds narrow each other.
+names (`prepare`); several of one kind add up, and different kinds narrow each other.
 """
 
 from __future__ import annotations

@@ -3,6 +3,9 @@
 It is a process of its own so that it needs no privileges, is not delayed by the controller's work, and outlasts the
 controller: during a restart, programs that have not read resolv.conf again still resolve other names. It gets its
 sockets from the controller, and its rules as lines of JSON on standard input.
+
+Neither of the usual programs can do this job: dnsmasq waits for a failing server or loses the answers behind it, and
+unbound asks again for each link of a chain and discards late answers.
 """
 
 from __future__ import annotations

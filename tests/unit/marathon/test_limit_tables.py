@@ -206,7 +206,7 @@ A stored definition over a limit keeps running. It can be changed and scaled dow
 These are fixed as well: {body} MiB for a request, 198 characters for an id, {secret} KiB for a secret, and {runs} active runs of one job.
 Every port of an app also takes a service port, from the range between Marathon's `--local_port_min` and `--local_port_max`.
 
-Apps share the health checks that run at once: none takes more than it leaves free, and a quarter is kept for apps that have none running.
+Only so many health checks run at once. One app gets at most half of these slots, and a quarter is kept for apps with no check running.
 Apps take turns for offers and kills, and so do jobs for what the apps leave of an offer.
 
 ## Master

@@ -1,4 +1,4 @@
-"""Every operation against a cluster with all features in use. Writes docs/reference/operations.md.
+"""Every operation against a cluster with all features in use. GOLDEN=update writes operations_table.md.
 
 Each command makes its real plan, unless its row prepares one. In place of `apply`, all apps stop. So the runner's error
 lists exactly the apps that the operation answers for.
@@ -58,11 +58,11 @@ from tests.unit.cli.test_dry_run import commands
 from tests.unit.expected_files import assert_same
 from tests.unit.fake_workload import APPS, INVENTORY, JOBS, FakeWorkload
 
-PAGE = Path(__file__).parents[3] / "docs" / "reference" / "operations.md"
+PAGE = Path(__file__).with_name("operations_table.md")
 HEAD = """\
 # Operations and the apps that depend on them
 
-What each command does about [apps and jobs](../bootstrap.md#apps-that-depend-on-an-operation), in a secured
+What each command does about apps and jobs, in a secured
 cluster with three servers, an ingress on m1, and the agents a1 and a2.
 `tests/unit/operations/test_operations_table.py` generates this page on fake hosts.
 
