@@ -5,9 +5,7 @@ import ast
 import click
 import pytest
 
-from mesosctl.cli import root
-from mesosctl.problems.catalogue import is_known
-from tests.advice import commands_in
+from tests.advice import commands_in, parse
 from tests.unit.toolkit_source import modules
 
 VALUE = "{}"
@@ -26,39 +24,6 @@ def texts(node):
             yield from (text for part in parts if not isinstance(part, ast.Constant) for text in texts(part))
         case _:
             yield from (text for child in ast.iter_child_nodes(node) for text in texts(child))
-
-
-def is_placeholder(word):
-    return "{" in word or "%" in word or word.isupper()
-
-
-def parse(words):
-    """Parse arguments with the commands' own parsers, which runs nothing. Raises click.UsageError."""
-    command = root
-    while isinstance(command, click.Group) and words and not words[0].startswith("-"):
-        name, *words = words
-        if is_placeholder(name):
-            return
-        if not (command := command.get_command(click.Context(command), name)):
-            raise click.UsageError(f"no command {name}")
-    context = click.Context(command, **command.context_settings)
-    values, surplus, _ = command.make_parser(context).parse_args(list(words))
-    if not all(map(is_placeholder, surplus)):
-        raise click.UsageError(f"surplus arguments {surplus}")
-    for parameter in command.params:
-        given = values.get(parameter.name)
-        for value in given if isinstance(given, list | tuple) else [given]:
-            if isinstance(value, str) and not is_placeholder(value):
-                check_value(parameter, value)
-
-
-def check_value(parameter, value):
-    if isinstance(parameter.type, click.Choice):
-        parameter.type.convert(value, parameter, None)
-    elif "--accept" in parameter.opts and not is_known(value):
-        raise click.UsageError(f"no id {value}")
-    elif "inventory" in parameter.name and not value.endswith(".yaml"):  # this argument would swallow any stray word
-        raise click.UsageError(f"{value} would be taken for the inventory")
 
 
 def test_every_advised_command_parses():

@@ -1,0 +1,97 @@
+"""What a reader copies from the manual is accepted, and the manual stays short enough to be read."""
+
+from __future__ import annotations
+
+import re
+import textwrap
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+import yaml
+
+from mesosctl.inventory.load import read_bytes
+from tests.advice import commands_in, parse
+
+ROOT = Path(__file__).parents[2]
+GUIDES = sorted(ROOT.glob("docs/*.md"))
+REFERENCE = sorted(ROOT.glob("docs/reference/*.md"))
+PAGES = [ROOT / "README.md", *GUIDES, *REFERENCE, *sorted(ROOT.glob("examples/*/README.md"))]
+
+CODE_BLOCK = re.compile(r"^```\w*\n(?P<fenced>(?s:.*?))^```|(?<=\n\n)(?P<indented>(?: {4}.*\n)+)", re.MULTILINE)
+SHELL_COMMAND = re.compile(r"(?:^ *|\$ |\| |&& )(mesosctl .*?)(?= +[#|&<>]|$)", re.MULTILINE)
+
+OTHER_YAML = {"id", "labels", "portMappings", "volumes", "mesosctl_cluster", "mesosctl_host", "mesosctl", "h1"}
+"""The first keys of blocks that are no inventory: definitions of apps, Ansible's variables, and messages."""
+
+
+def code_blocks(page: str) -> list[str]:
+    return [textwrap.dedent(match["fenced"] or match["indented"]) for match in CODE_BLOCK.finditer(page)]
+
+
+def commands(page: str) -> Iterator[list[str]]:
+    """Yield the arguments of each command, whether it is in a block or in a sentence."""
+    spans = re.findall(r"`([^`]+)`", CODE_BLOCK.sub("", page))
+    for code in [*code_blocks(page), *(span.replace("\n", " ").replace(r"\|", "|") for span in spans)]:
+        for command in SHELL_COMMAND.findall(code):
+            yield from commands_in(f"`{command}`")
+
+
+def inventories(page: str) -> Iterator[str]:
+    """Yield each inventory, or part of one. A block that repeats one key lists alternatives, one on each line."""
+    for block in code_blocks(page):
+        keys = re.findall(r"^(\w+):\s", block, re.MULTILINE)
+        if re.match(r"(#.*\n)*\w+:\s", block) and keys[0] not in OTHER_YAML:
+            yield from block.splitlines() if keys.count(keys[0]) > 1 else [block]
+
+
+def errors_in(example: str, folder: Path) -> list[str]:
+    """Validate an example, after adding the hosts and checksums that it leaves out. Its files need not exist."""
+    document = yaml.safe_load(re.sub(r"sha256: \w*…", "sha256: " + "a" * 64, example))
+    if "hosts" in document:
+        roles = ["zookeeper", "master", "marathon", "agent"]
+        document["hosts"].setdefault("m1", {"address": "10.0.0.11", "roles": roles, "zookeeper_id": 1})
+    elif "masters" not in document:
+        document |= {"masters": ["10.0.0.11"], "agents": ["10.0.0.21", "10.0.0.22"], "monitors": ["10.0.0.11"]}
+    loaded = read_bytes(yaml.safe_dump(document).encode(), folder / "inventory.yaml", require_secrets=False)
+    missing_file = re.compile(rf"{re.escape(str(folder))}/.*(No such file or directory|does not exist)$")
+    return [problem.message for problem in loaded.errors if not missing_file.search(problem.message)]
+
+
+def test_every_command_parses() -> None:
+    examples = [(page, words) for page in PAGES for words in commands(page.read_text())]
+    assert len(examples) > 300
+    wrong = []
+    for page, words in examples:
+        try:
+            parse(words)
+        except click.UsageError as error:
+            wrong.append(f"{page.relative_to(ROOT)}: mesosctl {' '.join(words)}: {error.message}")
+    assert not wrong, "\n".join(wrong)
+
+
+def test_every_inventory_is_valid(tmp_path: Path) -> None:
+    examples = [(page, example) for page in PAGES for example in inventories(page.read_text())]
+    assert len(examples) > 25
+    wrong = [f"{page.relative_to(ROOT)}: {error}" for page, text in examples for error in errors_in(text, tmp_path)]
+    assert not wrong, "\n".join(wrong)
+
+
+def test_commands_are_found_in_sentences_tables_and_pipes() -> None:
+    page = "Run `mesosctl\nplan`.\n\n| `mesosctl a \\| mesosctl b -` |\n\n    cat x | mesosctl c && mesosctl d  # e\n"
+    assert sorted(commands(page)) == [["a"], ["b", "-"], ["c"], ["d"], ["plan"]]
+
+
+@pytest.mark.parametrize("line", ["secur: true", "ingress: {http_port: eighty}"])
+def test_a_wrong_inventory_is_noticed(line: str, tmp_path: Path) -> None:
+    [example] = inventories(f"Add this:\n\n    {line}\n")
+    assert errors_in(example, tmp_path)
+
+
+def test_the_manual_stays_within_its_word_limits() -> None:
+    """Words are counted as by `wc -w`. To make room, cut a topic or a repetition, not the small words."""
+    words = {page: len(page.read_text().split()) for page in [*GUIDES, *REFERENCE]}
+    assert {page.name: words[page] for page in GUIDES if words[page] > 2_500} == {}
+    assert sum(words[page] for page in GUIDES) <= 36_000
+    assert sum(words.values()) <= 60_000
