@@ -1,6 +1,9 @@
 """The ingress on a host: HAProxy's package, and the runtime's controller, which runs it under a unit of our own.
 
 The controller reads its settings and certificates again when they change, so only a new release restarts it.
+
+No SELinux boolean such as `haproxy_connect_any` is set. By the rules of Fedora's policy, the controller and its HAProxy
+run as `unconfined_service_t`, not as `haproxy_t`.
 """
 
 from __future__ import annotations
