@@ -12,8 +12,9 @@ from mesosctl.marathon_model.validation import check_host_violations
 from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings, task_warnings
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
-from mesosctl.runtime.protocol.basics import Label, Labels
+from mesosctl.runtime.protocol.basics import DurationInfo, Label, Labels
 from mesosctl.runtime.protocol.cluster import AgentInfo
+from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_HOST, KILLED_AFTER, label_value
 from tests.unit.marathon_core import World
@@ -81,6 +82,24 @@ def test_a_kill_after_the_grace_period_is_reported_until_the_next_change() -> No
     world.clock.advance(1)
     world.put({"id": "/web", "instances": 1})
     assert not list(task_warnings(world.marathon, world.marathon.specs["/web"]))
+
+
+def test_the_warning_about_a_killed_container_names_the_stop_signal() -> None:
+    world, task_id = running(broker())
+    world.clock.advance(3)
+    world.status(task_id, TaskState.TASK_KILLED, labels=Labels((Label(KILLED_AFTER, "3"),)))
+    (warning,) = task_warnings(world.marathon, world.marathon.specs["/blog/mq"])
+    assert "stop-signal" in warning.fix
+
+
+@pytest.mark.parametrize(("old", "new", "granted"), [(None, 30, 30), (10, 30, 30), (30, 10, 30), (None, 1, None)])
+def test_a_release_grants_the_longer_grace_period(old: int | None, new: int, granted: int | None) -> None:
+    world, task_id = running(WEB | ({"taskKillGracePeriodSeconds": old} if old else {}))
+    world.put(WEB | {"taskKillGracePeriodSeconds": new})
+    (successor,) = world.offer()
+    world.status(successor.task_id.value)
+    policy = KillPolicy(DurationInfo(granted * 10**9)) if granted else None
+    assert world.effects.kills == [(task_id, "agent-a1", policy)]
 
 
 def test_a_task_is_not_counted_while_the_new_master_says_nothing_about_it() -> None:

@@ -38,4 +38,6 @@ def _forced_ends(marathon: Marathon, spec: RunSpec) -> Iterator[AppWarning]:
         message = f"an {kills[-1].message}" + (f", like {others} more" if others else "")
         field = "lifecycle.killGracePeriodSeconds" if isinstance(spec, Pod) else "taskKillGracePeriodSeconds"
         fix = f"it may have lost work. Make the program exit on SIGTERM, or raise {field}"
+        if not isinstance(spec, Pod) and spec.container and spec.container.type == "DOCKER":
+            fix += ". If it needs another signal, as PostgreSQL needs SIGINT, set Docker's parameter stop-signal"
         yield AppWarning(code=WarningCode.GRACE_EXCEEDED, message=message, fix=fix)

@@ -35,11 +35,14 @@ from mesosctl.runtime.marathon.core.structs import (
 from mesosctl.runtime.marathon.core.task_info import kill_policy
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
 
 _replace = msgspec.structs.replace
 
+_EXECUTORS_GRACE_SECONDS = 3.0
+"""What an executor grants a task that has no kill policy."""
 _FAILURES = frozenset({Condition.FINISHED, Condition.FAILED, Condition.ERROR, Condition.DROPPED, Condition.GONE})
 """Ends that were not asked for: the next task waits for the backoff."""
 _SHOWN_FAILURES = frozenset(
@@ -84,6 +87,7 @@ _ENDED_IN_LAUNCH = (
 class InstanceLifecycle:
     """Changes instances as their tasks change, and ends them on request.
 
+    `definition` returns the newest definition of an instance's app.
     `reconcile_soon` is called after a change that no call from outside has caused.
     """
 
@@ -98,6 +102,7 @@ class InstanceLifecycle:
         readiness: ReadinessChecks,
         crashes: Crashes,
         history: Histories,
+        definition: Callable[[Instance], RunSpec],
         reconcile_soon: Callable[[], None],
     ) -> None:
         self._options = options
@@ -109,7 +114,7 @@ class InstanceLifecycle:
         self._readiness = readiness
         self._crashes = crashes
         self._history = history
-        self.kills = KillQueue(options, clock, effects)
+        self.kills = KillQueue(options, clock, effects, definition)
         self._unreachable = UnreachableTimers(clock, self._deactivate, self._expunge, reconcile_soon)
 
     def resume(self, instance: Instance) -> None:
@@ -405,7 +410,10 @@ class KillQueue:
     other app's release for long.
     """
 
-    def __init__(self, options: Options, clock: Clock, effects: MarathonEffects) -> None:
+    def __init__(
+        self, options: Options, clock: Clock, effects: MarathonEffects, definition: Callable[[Instance], RunSpec]
+    ) -> None:
+        self._definition = definition
         self._options = options
         self._clock = clock
         self._effects = effects
@@ -486,7 +494,20 @@ class KillQueue:
         timer = self._clock.after(self._options.kill_retry, lambda: self._repeat(task_id, instance))
         self._sent[task_id] = (instance, timer)
         agent = instance.agent.id if instance.agent else None
-        self._effects.kill(task_id, agent, None if isinstance(instance.app, Pod) else kill_policy(instance.app))
+        self._effects.kill(task_id, agent, self._policy(instance))
+
+    def _policy(self, instance: Instance) -> KillPolicy | None:
+        """The longer of the task's grace period and the newest, so that the release that raises it loses no work."""
+        own, newest = instance.app, self._definition(instance)
+        if isinstance(own, Pod):
+            return None
+        if isinstance(newest, Pod):
+            return kill_policy(own)
+        return max(kill_policy(own), kill_policy(newest), key=_grace_seconds)
+
+
+def _grace_seconds(policy: KillPolicy | None) -> float:
+    return policy.grace_period.nanoseconds / 1e9 if policy and policy.grace_period else _EXECUTORS_GRACE_SECONDS
 
 
 class UnreachableTimers:

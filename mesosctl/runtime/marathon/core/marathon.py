@@ -168,6 +168,7 @@ class Marathon:
             self._readiness,
             self.crashes,
             self.history,
+            self._definition,
             self._queue.run_soon,
         )
         self.residents = ResidentInstances(
