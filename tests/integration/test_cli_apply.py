@@ -268,3 +268,8 @@ def test_a_secret_is_rolled_back_only_if_it_alone_has_failed(tmp_path: Path) -> 
         assert "the secret store/pw is rolled back" in typed("app restart /store/web", code=ExitCode.FAILED)
         assert "(rolled back)" in typed("secret list")
         assert "store/pw was rolled back" in typed("app apply - --stable 0", json.dumps(web | {"mem": 40}))
+
+        typed("secret set store/pw", "newer")
+        stops_first = {"backoffSeconds": 0, "upgradeStrategy": {"minimumHealthCapacity": 0, "maximumOverCapacity": 0}}
+        told = typed("app apply - --stable 30", json.dumps(web | stops_first), ExitCode.FAILED)
+        assert "mesosctl secret rollback store/pw" in told

@@ -152,7 +152,7 @@ class AppsRelease:
             kept_volumes = patiently(self._kept_volumes)
         except MesosctlError as error:
             self._emit(RollbackEnded(is_complete=False))
-            return incomplete_rollback(self._connection, cause, error)
+            return incomplete_rollback(self._connection, cause, error, [secret.text for secret in secrets])
         is_complete = not {RollbackResult.KEPT, RollbackResult.SUPERSEDED} & set(requests.results.values())
         self._emit(RollbackEnded(is_complete=is_complete, reports=reports))
         summaries = {
@@ -216,8 +216,11 @@ def completed_rollback(cause: MesosctlError, lines: Sequence[str]) -> MesosctlEr
     return MesosctlError(what, where=cause.where, fix=None if is_timeout else cause.fix)  # its fix is to keep waiting
 
 
-def incomplete_rollback(connection: ClusterConnection, cause: MesosctlError, error: MesosctlError) -> MesosctlError:
-    what = f"{cause.what}\n  the rollback did not complete: {error.what}"
+def incomplete_rollback(
+    connection: ClusterConnection, cause: MesosctlError, error: MesosctlError, lines: Sequence[str]
+) -> MesosctlError:
+    """The error of a failed rollback, with a line for each changed secret: it may break the old definition too."""
+    what = "\n  ".join([cause.what, f"the rollback did not complete: {error.what}", *lines])
     return MesosctlError(what, where=cause.where, fix=f"see what is running now: {connection.command('list')}")
 
 

@@ -82,6 +82,7 @@ def _undone(
 ) -> MesosctlError:
     """Undo a restart as far as possible. Returns the error that ends the command."""
     (change,), connection = plan.changes, tracker.connection
+    secrets: tuple[SecretRollback, ...] = ()
     try:
         if _has_run(tracker.last.apps.get(change.id)):
             secrets = patiently(lambda: plan.secret_undo.apply(connection.marathon))
@@ -96,7 +97,7 @@ def _undone(
             tracker.watch([change.id], [undoing], f"roll back {change.id}", goal, judgement=judgement)
     except MesosctlError as error:
         tracker.emit(RollbackEnded(is_complete=False))
-        return incomplete_rollback(connection, cause, error)
+        return incomplete_rollback(connection, cause, error, [secret.text for secret in secrets])
     if undoing:
         is_complete = all(secret.fate in (SecretFate.RESTORED, SecretFate.KEPT) for secret in secrets)
         tracker.emit(RollbackEnded(is_complete=is_complete, reports=tracker.rolled_back_states()))
