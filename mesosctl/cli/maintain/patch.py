@@ -124,5 +124,5 @@ def _effects(turn: Turn, cluster: Cluster) -> Iterator[str]:
         yield f"the ingress {down} during the reboot, because no other host has that role"
     for role, fewest in ((Role.ZOOKEEPER, 3), (Role.MASTER, 2), (Role.MARATHON, 2)):
         if turn.host.has(role) and len(cluster.with_role(role)) < fewest:
-            yield f"the role {role} has no redundancy: during the reboot, tasks will keep running but none will start"
+            yield f"the role {role} has no redundancy: during the reboot, no task will be started or replaced"
             break
