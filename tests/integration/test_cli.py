@@ -112,8 +112,7 @@ def test_bootstrap_and_reset_leave_the_host_as_it_was(site: Site) -> None:
     colleague = Site(site.lab, site.folder / "colleague")
     colleague.folder.mkdir()
     colleague.inventory.write_text(site.inventory.read_text())
-    pending = colleague.report("plan", expect=ExitCode.CHANGES_PENDING)["counts"]["pending"]
-    assert pending == 1, "a key of their own; that of the nodes is taken from the masters"
+    assert colleague.report("plan")["counts"]["pending"] == 0, "a clone installs no key, and takes that of the nodes"
     # what was installed goes, whatever the inventory has come to say
     site.edit(lambda document: document["hosts"]["h1"].update(roles=["master"]))
     site.edit(lambda document: document.update(mesos={"prefix": "/opt/other"}, marathon={"home": "/opt/marathon"}))
