@@ -41,7 +41,7 @@ def begun(
             kind, message = EventKind.REMOVED, "removed"
         elif old is None:
             instances = "1 instance" if new.instances == 1 else f"{new.instances} instances"
-            kind, message = EventKind.CREATED, f"created with {instances}" if new.instances else "created"
+            kind, message = EventKind.CREATED, "created" if _is_parked(new) else f"created with {instances}"
         elif (
             _is_parked(old)
             and not _is_parked(new)
