@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from mesosctl.frozen import frozen
-from mesosctl.text import without_unprintable
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import without_unprintable
 
 
 @frozen(kw_only=True)

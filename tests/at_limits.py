@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from mesosctl.marathon_model.field_table import CHANGE_SIZE
+from mesosctl.shared.marathon_model.field_table import CHANGE_SIZE
 
 Json = dict[str, Any]
 APP: Json = {"id": "/a", "cmd": "sleep 9999", "cpus": 0.001, "mem": 1, "portDefinitions": []}

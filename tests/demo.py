@@ -22,9 +22,9 @@ from mesosctl import lab
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import read
 from mesosctl.lab.state import lab_state
+from mesosctl.model.private_files import write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.private_files import write_private
 from tests import lab_proxy
 
 ROOT = Path(__file__).parents[1]

@@ -8,8 +8,8 @@ from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import IngressReport, RouteRevision, route_key
-from mesosctl.marathon_model.ingress import Upstream, exposure
+from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteRevision, route_key
+from mesosctl.shared.marathon_model.ingress import Upstream, exposure
 
 _WAIT_SECONDS = 5
 

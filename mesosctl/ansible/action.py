@@ -39,7 +39,7 @@ from mesosctl.ansible.components import Done, HostComponents, Part
 from mesosctl.errors import InventoryError, MesosctlError
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster
-from mesosctl.report import Result, Status
+from mesosctl.model.report import Result, Status
 
 STEP_SECONDS = 900
 RUN_ID = f"{time.strftime('%Y%m%dT%H%M%S', time.gmtime())}-{secrets.token_hex(3)}"

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role, SharedLogin
-from mesosctl.tasks.mesos import shared_login
+from mesosctl.tasks.earlier_releases import shared_login
 
 
 def as_found(cluster: Cluster, host: Host, facts: Facts) -> Cluster:

@@ -19,17 +19,18 @@ from mesosctl.engine.host_program import Execute, HostProgram
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inventory import naming
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, Role, learned, origins
+from mesosctl.model.report import Result, Status
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
-from mesosctl.operations import completion, package_removals, record
+from mesosctl.operations import completion, record
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import package_removals
 from mesosctl.problems.accepted import Accepted
-from mesosctl.report import Result, Status
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service, is_shared
 from mesosctl.security import vault
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks import safety_checks, settle
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.components import removing_lost_roles

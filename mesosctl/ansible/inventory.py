@@ -14,8 +14,8 @@ from typing import Any
 from mesosctl.errors import MesosctlError
 from mesosctl.model import GIVEN_ROLES, Cluster, Host, Secret
 from mesosctl.model.known_hosts import known_name
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.private_files import state_folder, write_private
 from mesosctl.settings.references import resolve
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.transport.endpoint import DEFAULT_KEYS, Endpoints, SshEndpoint, destination

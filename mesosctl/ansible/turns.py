@@ -22,7 +22,7 @@ from ansible.plugins.action import ActionBase
 from mesosctl import tasks
 from mesosctl.engine import rolling
 from mesosctl.errors import RefusedError
-from mesosctl.report import HostFailure
+from mesosctl.model.report import HostFailure
 from mesosctl.tasks.status import majority
 
 Look = Mapping[str, Any]

@@ -26,8 +26,8 @@ from mesosctl.settings import nodes
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import PLAIN_TEXT
+from mesosctl.support.text import plural, printable_line
 from mesosctl.tasks.components import COMPONENTS
-from mesosctl.text import plural, printable_line
 
 SETTINGS = "mesosctl_cluster"
 HOST = "mesosctl_host"

@@ -227,7 +227,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
         sys.exit(code if isinstance(code, int) else 0)
     except MesosctlError as error:
         from mesosctl.cli.layout import fitted
-        from mesosctl.text import printable
+        from mesosctl.support.text import printable
 
         click.echo(fitted(printable(f"mesosctl: {error}"), err=True), err=True)
         sys.exit(error.exit_code)

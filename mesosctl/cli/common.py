@@ -12,8 +12,8 @@ from typing import Any, TypeVar
 import click
 
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inventory.find import find_inventory
+from mesosctl.support.frozen import frozen
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 
 import click
 
-from mesosctl.text import printable
+from mesosctl.support.text import printable
 
 GAP = "  "
 WORD = r"(?<=:) mesosctl [^,;]{1,60}$| *(?:`[^`]*`|[^ ])+"

@@ -22,20 +22,20 @@ from mesosctl.errors import ExitCode, RefusedError, UsageError
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.model import Cluster, Host, Secret
 from mesosctl.model.record import Record
+from mesosctl.model.report import Report, ReportListener, Status
 from mesosctl.operations import record, runner
 from mesosctl.operations.base import Operation, P, Plan, R
 from mesosctl.operations.context import Context
 from mesosctl.operations.events import Events
 from mesosctl.operations.workflow import IMAGES, PARTS
 from mesosctl.problems.accepted import Accepted
-from mesosctl.report import Report, ReportListener, Status
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import STAGES
 from mesosctl.transport.prompts import Purpose, current_prompts
 
 if TYPE_CHECKING:
     from mesosctl.inspection.status import ClusterStatus
-    from mesosctl.operations.offline import BundleSource
+    from mesosctl.operations.setup.offline import BundleSource
 
 STAGE_NAMES = tuple(stage.name for stage in STAGES)
 

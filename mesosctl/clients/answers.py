@@ -10,9 +10,9 @@ from typing import Any, Generic, TypeVar
 import msgspec
 
 from mesosctl.clients.errors import MarathonError
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.support.frozen import frozen
 
 Spec = dict[str, Any]
 """The definition of an app, a pod or a group. It stays JSON, so that the fields of later Marathons are kept."""

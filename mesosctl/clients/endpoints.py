@@ -8,7 +8,7 @@ from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OPERATOR, agent_principal
-from mesosctl.text import bracketed
+from mesosctl.support.text import bracketed
 from mesosctl.transport.http import Login
 
 

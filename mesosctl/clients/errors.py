@@ -98,8 +98,8 @@ def _locked(deployments: Iterable[Any], where: str) -> Locked:
 
 def _details(body: dict[str, Any], sent: object) -> list[str]:
     """A line for each wrong field, such as `  /container/docker/image: must not be empty`."""
-    from mesosctl.marathon_model import Violation  # commands that succeed start faster without these
-    from mesosctl.marathon_model.type_errors import explain
+    from mesosctl.shared.marathon_model import Violation  # commands that succeed start faster without these
+    from mesosctl.shared.marathon_model.type_errors import explain
 
     details = body.get("details")
     if isinstance(details, str):

@@ -11,7 +11,7 @@ from urllib.parse import quote
 from mesosctl.clients.answers import LogPart, decoded
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import Json, MarathonClient
-from mesosctl.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
+from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunState, RunStatus
 
 Answer = TypeVar("Answer")
 

@@ -30,9 +30,9 @@ from mesosctl.clients.answers import (
 )
 from mesosctl.clients.errors import Forbidden, MarathonError, NoSuchMethod, NotFound, Unavailable, failure
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers import ports, verdict
-from mesosctl.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
+from mesosctl.shared.marathon_model.answers import ports, verdict
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppOverview, DeploymentRef, PodAnswer
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.master import Agent
 from mesosctl.clients.workloads import Workload
-from mesosctl.marathon_model import Constraint, allows
+from mesosctl.shared.marathon_model import Constraint, allows
 
 RESOURCE_WORDS = {"cpus": "CPUs", "mem": "memory", "disk": "disk", "gpus": "GPUs"}
 ROUNDING = 0.0005

@@ -13,8 +13,8 @@ from mesosctl.clients.answers import decoded
 from mesosctl.clients.errors import Exists, MarathonError, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model.answers.residents import PATH, Resident, ResidentList
-from mesosctl.polling import retry, wait_until
+from mesosctl.shared.marathon_model.answers.residents import PATH, Resident, ResidentList
+from mesosctl.support.polling import retry, wait_until
 from mesosctl.transport import TransportError
 
 Answer = TypeVar("Answer")

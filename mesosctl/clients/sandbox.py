@@ -13,7 +13,7 @@ from typing import Any
 
 from mesosctl.clients.state import Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.text import bracketed, printable
+from mesosctl.support.text import bracketed, printable
 from mesosctl.transport import TransportError
 from mesosctl.transport.http import HttpAnswer, HttpServer
 

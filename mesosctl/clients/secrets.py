@@ -10,7 +10,7 @@ import msgspec
 from mesosctl.clients.answers import decoded
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
+from mesosctl.shared.marathon_model.answers.secrets import PATH, SecretList, SecretStatus, SecretUpdate
 
 Answer = TypeVar("Answer")
 

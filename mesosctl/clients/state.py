@@ -13,10 +13,9 @@ from datetime import UTC, datetime
 
 from mesosctl.clients.answers import DeclinedOffers, DeploymentAnswer, QueueAnswer, ShownSpec
 from mesosctl.errors import UsageError
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
-from mesosctl.marathon_model.answers.status import (
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.shared.marathon_model.answers.status import (
     AppAnswer,
     AppTask,
     LastTaskFailure,
@@ -24,7 +23,8 @@ from mesosctl.marathon_model.answers.status import (
     PodInstanceState,
     PodTermination,
 )
-from mesosctl.text import bracketed, plural
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed, plural
 
 WORDS = {
     "UnfulfilledRole": "the offers are for other roles",

@@ -9,8 +9,8 @@ from dataclasses import dataclass
 from mesosctl.clients.answers import ShownSpec, Spec
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import SCALARS, Agent
-from mesosctl.marathon_model import SINGLE_INSTANCE, Constraint
-from mesosctl.marathon_model.answers.status import AppAnswer, AppTask, PodAnswer, PodInstanceState
+from mesosctl.shared.marathon_model import SINGLE_INSTANCE, Constraint
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, AppTask, PodAnswer, PodInstanceState
 
 _ENDING = ("TASK_KILLING", "TASK_UNREACHABLE", "TASK_LOST", "TASK_GONE", "TASK_UNKNOWN", "TERMINAL")
 """States of tasks, and of a pod's instances, that no longer serve."""

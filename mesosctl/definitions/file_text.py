@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 from mesosctl.definitions.documents import documents, repeated_keys
 from mesosctl.errors import UsageError
-from mesosctl.text import as_it_looks, decoded, invisible_characters
+from mesosctl.support.text import as_it_looks, decoded, invisible_characters
 
 _MOST_WARNINGS = 10
 """A pasted file may have an invisible character in every line."""

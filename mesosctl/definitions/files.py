@@ -147,7 +147,7 @@ def _with_id(definition: Definition, id: object, *, fix: str) -> Definition:
 
 def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
     """The apps of a group and of all groups below it, by absolute id."""
-    from mesosctl.marathon_model import absolute  # only groups need it, and it takes a moment to load
+    from mesosctl.shared.marathon_model import absolute  # only groups need it, and it takes a moment to load
 
     base = absolute(str(group.get("id") or ""), base)
     own = [(absolute(str(app.get("id") or ""), base), app) for app in _objects(group.get("apps"))]
@@ -155,7 +155,7 @@ def apps_of(group: Json, base: str = "/") -> list[tuple[str, Json]]:
 
 
 def _members(body: Json, kind: Kind, base: str) -> Iterator[Json]:
-    from mesosctl.marathon_model import absolute
+    from mesosctl.shared.marathon_model import absolute
 
     id = absolute(str(body.get("id") or ""), base)
     if kind != "group":

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from mesosctl.definitions.files import Definition, Json
 from mesosctl.errors import UsageError
-from mesosctl.marathon_model.job import ONE_OFF
+from mesosctl.shared.marathon_model.job import ONE_OFF
 
 _SHOWN_ONLY = ("activeRuns", "history", "historySummary")
 

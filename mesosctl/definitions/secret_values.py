@@ -11,8 +11,8 @@ from collections.abc import Iterator
 from typing import BinaryIO, NamedTuple
 
 from mesosctl.errors import UsageError
-from mesosctl.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
-from mesosctl.text import as_it_looks, decoded, invisible_characters, utf16
+from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, secret_name, secret_name_problem
+from mesosctl.support.text import as_it_looks, decoded, invisible_characters, utf16
 
 _MOST_INPUT_BYTES = 2 * (MAX_SECRET_BYTES + len("\ufeff\r\n"))
 """The longest line in UTF-16."""

@@ -28,12 +28,12 @@ from pathlib import Path, PurePosixPath
 from typing import BinaryIO
 
 from mesosctl import __version__
-from mesosctl.atomic_files import write_atomically
 from mesosctl.distribution import dependencies
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Bundle, Platform
+from mesosctl.support.atomic_files import write_atomically
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.mesos.python import platform_of, runs_bundled
 
@@ -175,9 +175,8 @@ def pack(content: Mapping[str, ArchiveEntry]) -> bytes:
 def _own_files() -> Iterator[tuple[str, Traversable]]:
     """The runtime, what it shares with the toolkit, and the package that both are in."""
     root = importlib.resources.files("mesosctl")
-    for module in ("__init__.py", "limits.py", "logins.py", "master_limits.py", "patterns.py"):
-        yield f"mesosctl/{module}", root.joinpath(module)
-    for package in ("marathon_model", "runtime"):
+    yield "mesosctl/__init__.py", root.joinpath("__init__.py")
+    for package in ("runtime", "shared"):
         yield from _tree(root.joinpath(package), f"mesosctl/{package}/")
 
 

@@ -25,9 +25,9 @@ from packaging.utils import canonicalize_name
 
 from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Platform
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks import proxy_url
 
 DIRECT = ("aiohttp", "cronsim", "cryptography", "kazoo", "msgspec", "protobuf", "regex", "tzdata")

@@ -17,13 +17,13 @@ from dataclasses import fields
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.atomic_files import replacing
 from mesosctl.distribution import trust
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.inventory.spec import OWN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import MesosTarball, Tarball
+from mesosctl.support.atomic_files import replacing
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION, archive_file, release

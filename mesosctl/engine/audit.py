@@ -19,11 +19,11 @@ from typing import Any
 from mesosctl.engine import lock
 from mesosctl.engine.command import run_command
 from mesosctl.engine.run import Run
-from mesosctl.mask import HIDDEN
 from mesosctl.model import Cluster, Host
+from mesosctl.model.report import Report, Status
 from mesosctl.model.state import ClusterState
-from mesosctl.report import Report, Status
 from mesosctl.resources.program import STATE_DIR
+from mesosctl.settings.mask import HIDDEN
 
 UNKNOWN = "unknown"
 """The result of a run from another control machine: hosts only record its changes."""

@@ -12,7 +12,7 @@ import shlex
 from collections.abc import Callable
 
 from mesosctl.engine.failure_causes import lost
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import Connection
 
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from mesosctl.engine.lock_holder import Holder, LockedError
 from mesosctl.engine.service_log import message_of, reason
-from mesosctl.report import HostFailure, Result, Status
+from mesosctl.model.report import HostFailure, Result, Status
 from mesosctl.transport import TransportError
 
 KEEPS_EXITING = "keeps-ending"

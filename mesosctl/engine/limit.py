@@ -11,8 +11,8 @@ from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
 
 from mesosctl.errors import UsageError
-from mesosctl.frozen import frozen
 from mesosctl.model import GIVEN_ROLES, Cluster, Host, Role
+from mesosctl.support.frozen import frozen
 
 _ROLES = {"slave": Role.AGENT, **{role.value: role for role in GIVEN_ROLES}}
 

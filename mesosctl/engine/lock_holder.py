@@ -6,8 +6,8 @@ import time
 from collections.abc import Mapping
 
 from mesosctl.errors import RefusedError
-from mesosctl.frozen import frozen
-from mesosctl.text import host_list, plural
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import host_list, plural
 from mesosctl.transport import TransportError
 
 UNLOCK = "wait for it to finish. If that mesosctl was killed or its machine is off: mesosctl unlock"

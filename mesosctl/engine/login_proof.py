@@ -13,7 +13,7 @@ from contextlib import contextmanager, suppress
 from mesosctl.engine.run import Run
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Host
-from mesosctl.report import Status
+from mesosctl.model.report import Status
 from mesosctl.resources.program import assemble
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Updates
 from mesosctl.transport import TransportError

@@ -12,10 +12,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from mesosctl.frozen import frozen
-from mesosctl.report import Action, HostFailure, Status
+from mesosctl.model.report import Action, HostFailure, Status
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Obstacle, Resource, Service
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 
 BATCHES = 10

@@ -25,10 +25,8 @@ from mesosctl.engine.scripts import answer_to
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.facts.extras import Extra
-from mesosctl.frozen import frozen
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
-from mesosctl.report import (
+from mesosctl.model.report import (
     HostFailure,
     HostReport,
     Report,
@@ -42,7 +40,9 @@ from mesosctl.report import (
 from mesosctl.resources.program import PLAN, Lock, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Delivery, Resource
-from mesosctl.text import host_list
+from mesosctl.settings.mask import Mask
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import host_list
 from mesosctl.transport import Connection, Transport, TransportError
 
 FACTS_STAGE = "facts"

@@ -12,10 +12,10 @@ from dataclasses import replace
 
 from mesosctl.engine import login_proof, rolling
 from mesosctl.engine.run import Run
-from mesosctl.frozen import frozen
 from mesosctl.model import Host, Role
 from mesosctl.resources.program import RESTARTS, Mode
 from mesosctl.resources.types import Resource, Service, is_shared
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.status import majority
 from mesosctl.transport import TransportError
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 
 from mesosctl.facts import Facts
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Resource
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect, Stage
 
 ResourcesOf = Callable[[Cluster, Host, Facts], Sequence[Resource]]

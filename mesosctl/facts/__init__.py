@@ -16,8 +16,8 @@ from mesosctl.facts.proxy import ProxyFacts
 from mesosctl.facts.record import RecordFacts
 from mesosctl.facts.ssh import SshFacts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
-from mesosctl.frozen import frozen
 from mesosctl.model.expiry import Expiry
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

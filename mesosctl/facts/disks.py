@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, DiskType, Host, Role
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -6,8 +6,8 @@ import base64
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.frozen import frozen
 
 
 class AptSource(NamedTuple):

@@ -8,7 +8,7 @@ from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 RUNTIME, PERMANENT, UFW = "runtime", "permanent", "ufw"
 """Where rules are kept: firewalld's two configurations, and ufw's only one."""

@@ -5,9 +5,9 @@ from __future__ import annotations
 import re
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.vault import Authority, authorities
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

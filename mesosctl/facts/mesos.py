@@ -12,10 +12,10 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.model.secret_keys import KEY, SecretKeys, merge_keys
 from mesosctl.model.users import Users, parse_users
+from mesosctl.support.frozen import frozen
 
 MESOS_FLAGS = (
     *("work_dir", "quorum", "registry", "port", "ip", "hostname", "domain", "attributes", "resources", "default_role"),

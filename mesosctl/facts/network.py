@@ -9,9 +9,9 @@ from ipaddress import IPv4Address, IPv4Network
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.support.frozen import frozen
 
 _RTF_GATEWAY = 0x2
 

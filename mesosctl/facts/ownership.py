@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

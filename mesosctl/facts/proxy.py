@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from enum import StrEnum
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 class TrialResult(StrEnum):

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model.record import Record, parse_record
 from mesosctl.model.vault import Held
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -8,8 +8,8 @@ from collections.abc import Mapping
 from dataclasses import field
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role, Secret
+from mesosctl.support.frozen import frozen
 
 NODE_KEY = ".ssh/id_ed25519_mesosctl"
 """The private half of the nodes' key on a master, below root's home."""

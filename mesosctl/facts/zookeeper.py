@@ -8,8 +8,8 @@ from dataclasses import field
 from typing import NamedTuple
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.frozen import frozen
 
 CONF = "/etc/zookeeper/conf"
 """The configuration directory of the server that mesosctl manages, and of Debian's packages."""

@@ -11,7 +11,7 @@ from mesosctl.inspection import probe_clients
 from mesosctl.inspection.probe_clients import NameProbe, NameResult, UrlProbe
 from mesosctl.model import Host, Role
 from mesosctl.problems import Problem
-from mesosctl.text import SHOWN
+from mesosctl.support.text import SHOWN
 
 _URL_FIXES = {
     "task": (

@@ -18,12 +18,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import host_list, plural, some
 from mesosctl.tasks.marathon.service import framework
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.safety_checks.zookeeper_members import RESTORE, emptied
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import server_data
-from mesosctl.text import host_list, plural, some
 
 LOST_DATA, NO_QUORUM = "zookeeper-data", "no-quorum"
 FRAMEWORK_NODE = f"/registry/{zlib.crc32(b'framework') % 64:02x}/framework"

@@ -24,6 +24,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.problems import Problem, Severity, merged
 from mesosctl.security import vault
+from mesosctl.support.text import SHOWN, plural
 from mesosctl.tasks import set_aside
 from mesosctl.tasks.certificate_expiry import renewal
 from mesosctl.tasks.components import COMPONENTS
@@ -35,7 +36,6 @@ from mesosctl.tasks.safety_checks import zookeeper_members, zookeeper_split
 from mesosctl.tasks.status import Health
 from mesosctl.tasks.zookeeper.component import Ensemble, EnsembleVerdict
 from mesosctl.tasks.zookeeper.members import server_data
-from mesosctl.text import SHOWN, plural
 
 EXPIRES_SOON = timedelta(days=14)
 BOOTSTRAP = "mesosctl bootstrap"

@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from mesosctl.engine.scripts import script
-from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN
-from mesosctl.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.model import Cluster
 from mesosctl.resources.program import without_comments
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN
+from mesosctl.shared.marathon_model.names_trouble import PROBE_NAME
+from mesosctl.support.text import printable
 from mesosctl.tasks.ingress import service as ingress
 from mesosctl.tasks.names import service as names
 from mesosctl.tasks.proxy import agent
-from mesosctl.text import printable
 
 _URLS_SECONDS = 45
 

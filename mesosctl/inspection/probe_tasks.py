@@ -12,7 +12,7 @@ from typing import Any
 
 from mesosctl.clients.scheduler import TransientFramework
 from mesosctl.model import Host
-from mesosctl.text import without_unprintable
+from mesosctl.support.text import without_unprintable
 
 Json = dict[str, Any]
 NAME = "mesosctl-probe"

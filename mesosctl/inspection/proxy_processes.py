@@ -15,10 +15,10 @@ from mesosctl.engine.scripts import script
 from mesosctl.errors import MesosctlError
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Role
+from mesosctl.support.text import plural, printable, some
 from mesosctl.tasks import no_proxy, proxy_url
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.proxy import agent
-from mesosctl.text import plural, printable, some
 
 Variables = Mapping[str, str]
 """Proxy variables in lower case. They hold the password."""

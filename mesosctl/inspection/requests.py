@@ -10,9 +10,9 @@ from typing import Any
 from mesosctl.engine.probe import ask
 from mesosctl.engine.run import Run
 from mesosctl.model import Host, Role
+from mesosctl.support.text import printable_line
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.templates.filters import sh
-from mesosctl.text import printable_line
 
 ROLES = frozenset({Role.MASTER, Role.AGENT, Role.MARATHON})
 FIELDS = ("time", "service", "login", "address", "action", "object", "result")

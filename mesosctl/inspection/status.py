@@ -19,10 +19,10 @@ from mesosctl.engine.scripts import script
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import control_machine, disasters, unlisted
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.polling import wait_until
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause, as_failure
 from mesosctl.resources.program import without_comments
+from mesosctl.support.polling import wait_until
 from mesosctl.tasks import certificate_expiry, components
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon.component import Marathons

@@ -12,17 +12,17 @@ from mesosctl.app_diagnosis import AppDiagnosis
 from mesosctl.facts import Facts
 from mesosctl.inspection.agent_probes import AgentProbe, ProbeVerdict
 from mesosctl.inspection.status import ClusterStatus
-from mesosctl.marathon_model.answers.diagnosis import AppStatus
-from mesosctl.marathon_model.answers.serving import UrlReason
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem, Severity
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.shared.marathon_model.answers.serving import UrlReason
+from mesosctl.support.text import SHOWN
 from mesosctl.tasks import set_aside
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.marathon import secret_keys
 from mesosctl.tasks.mesos.master import Masters, MasterState
 from mesosctl.tasks.ports import calls
-from mesosctl.text import SHOWN
 
 _LACKS_AGENTS = ("resources", "ports", "constraint", "no-offers")
 """Causes of waiting that one more agent may remove."""

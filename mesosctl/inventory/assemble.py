@@ -17,8 +17,8 @@ from mesosctl.model.origins import Origins
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.settings.reader import ANY, SettingsReader
 from mesosctl.settings.references import named_file
+from mesosctl.support.text import read_text
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.text import read_text
 
 HOST = "{host}"
 """Stands for the host's name in the path of a file that each host has of its own."""

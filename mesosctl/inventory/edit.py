@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.document import Document, ItemChange, UnsafeEdit
@@ -28,7 +27,8 @@ from mesosctl.settings import host_entry, host_range
 from mesosctl.settings.host_entry import HostEntry
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.settings.reader import KeyPath
-from mesosctl.text import decoded, utf16
+from mesosctl.support.atomic_files import replacing
+from mesosctl.support.text import decoded, utf16
 
 _NAME_KEYS = ("name", "cluster")
 _SCHEMES = ("http", "https", "ftp")

@@ -14,12 +14,12 @@ from ipaddress import IPv4Network, ip_address
 from types import MappingProxyType
 from typing import Any
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, FirewallMode, Role
 from mesosctl.model.distribution import Capability, MesosKind
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.sections.ingress import Ingress
 
 LONGEST_TASK_USER = 20

@@ -7,15 +7,15 @@ from collections.abc import Iterator, Mapping
 from enum import StrEnum
 from typing import Any
 
-from mesosctl.frozen import frozen
 from mesosctl.inventory import host_settings
 from mesosctl.inventory.spec import INVENTORY, OWN, SSH
 from mesosctl.inventory.yaml_text import flow
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, ProxyUrl, Secret
+from mesosctl.settings.mask import Mask
 from mesosctl.settings.reader import KeyPath
 from mesosctl.settings.references import LITERAL, holds_secret
 from mesosctl.settings.section import Section
+from mesosctl.support.frozen import frozen
 
 _HIDDEN = "***"
 _JSON_FLAGS = ("docker_config", "executor_environment_variables")

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from mesosctl.marathon_model.field_table import MARATHON_LIMITS
-from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import SettingsReader
+from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
+from mesosctl.shared.master_limits import MASTER_LIMITS
 
 
 def check(cluster: Cluster, reader: SettingsReader) -> None:

@@ -7,7 +7,6 @@ from dataclasses import field
 from pathlib import Path
 
 from mesosctl.errors import Severity
-from mesosctl.frozen import frozen
 from mesosctl.inventory.assemble import assemble
 from mesosctl.inventory.checks import check
 from mesosctl.inventory.source import Source
@@ -18,7 +17,8 @@ from mesosctl.model.state import ClusterState
 from mesosctl.settings import nodes
 from mesosctl.settings.problem import InvalidInventory, InventoryProblem
 from mesosctl.settings.reader import KeyPath, SettingsReader, UnplacedProblem
-from mesosctl.text import as_it_looks, invisible_characters
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import as_it_looks, invisible_characters
 
 MAX_SIZE = 16 * 1024 * 1024
 MAX_INVISIBLE = 10

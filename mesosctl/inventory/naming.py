@@ -5,8 +5,8 @@ from __future__ import annotations
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory import edit
 from mesosctl.model import Cluster, named_servers
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.private_files import state_folder, write_private
 
 
 def claim(cluster: Cluster, *, is_new: bool = False) -> str:

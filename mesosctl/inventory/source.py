@@ -9,7 +9,7 @@ from pathlib import Path
 from mesosctl.settings.nodes import Mark
 from mesosctl.settings.problem import InventoryProblem
 from mesosctl.settings.reader import SettingsReader, UnplacedProblem
-from mesosctl.text import decoded
+from mesosctl.support.text import decoded
 
 LINE_BREAK = re.compile("\r\n|[\r\n\x85\u2028\u2029]")
 """Line ends of YAML 1.1."""

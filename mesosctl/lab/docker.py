@@ -17,7 +17,7 @@ from pathlib import Path
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.lab.state import MACHINE_STATE, Progress
-from mesosctl.polling import wait_until
+from mesosctl.support.polling import wait_until
 
 
 class DockerError(MesosctlError):

@@ -12,8 +12,8 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
+from mesosctl.model.private_files import write_private
 from mesosctl.model.state import state_home
-from mesosctl.private_files import write_private
 
 MACHINE_STATE = Path("/var/lib/mesosctl-lab")
 """State shared by all labs: locks, image builds, our own Docker engine."""

@@ -14,7 +14,6 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from mesosctl.errors import InventoryError
-from mesosctl.frozen import frozen
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import (
     CAPABILITIES,
@@ -31,7 +30,8 @@ from mesosctl.model.origins import Origins
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.users import Users
 from mesosctl.model.vault import Vault
-from mesosctl.text import bracketed
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed
 
 if TYPE_CHECKING:
     from mesosctl.model.record import Record

@@ -8,7 +8,7 @@ from enum import Enum, auto
 from pathlib import Path
 from typing import ClassVar
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 @frozen()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 HOST, AUTHORITY, INGRESS = "host", "authority", "ingress"
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 @frozen()

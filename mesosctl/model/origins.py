@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from mesosctl.frozen import frozen
-from mesosctl.text import host_list
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import host_list
 
 
 @frozen(kw_only=True)

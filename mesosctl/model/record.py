@@ -14,10 +14,10 @@ from collections.abc import Collection, Iterable, Mapping
 from dataclasses import field, replace
 from typing import Any
 
-from mesosctl.frozen import frozen
 from mesosctl.model.origins import Learned
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.model.vault import Issued, Revocation, merge_revocations, unrevoked
+from mesosctl.support.frozen import frozen
 
 SERVER_ROLES = frozenset({"zookeeper", "master", "marathon"})
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from pathlib import Path
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 def state_home() -> Path:

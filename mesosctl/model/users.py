@@ -12,7 +12,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, field
 from typing import Literal
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 Level = Literal["admin", "deploy", "read"]
 LEVELS: tuple[Level, ...] = ("admin", "deploy", "read")

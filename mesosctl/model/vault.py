@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import field
 from typing import NamedTuple
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 OPERATOR, AGENT, MARATHON = "operator", "agent", "marathon"
 """Principals: of people and tools, of agents, of Marathon as a framework."""

@@ -1,4 +1,4 @@
-"""Everything that changes a cluster: one module per operation, and one runner for all of them.
+"""Everything that changes a cluster: the runner in these modules, and the operations in a folder for each subject.
 
 An operation (`base.Operation`) does two things. `plan` looks at the cluster and returns data; it cannot write. `apply`
 carries out that plan. Both reach the hosts and the cluster's APIs through a `context.Context`.

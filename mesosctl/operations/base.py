@@ -9,8 +9,8 @@ from typing import Any, Generic, TypeVar
 
 from mesosctl.engine.step import Step
 from mesosctl.model import Cluster, Host
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import Context
-from mesosctl.report import Report, Status
 from mesosctl.resources.program import Mode
 from mesosctl.tasks import Effect
 

@@ -7,10 +7,11 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
-from mesosctl.operations import key_files, secret_key_file
+from mesosctl.operations.access import key_files, secret_key_file
 from mesosctl.security import users, vault
+from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.marathon import secret_keys
-from mesosctl.tasks.mesos import logins, shared_login
+from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SurveyedRun
 from mesosctl.tasks.settle import settled

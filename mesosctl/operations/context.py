@@ -17,11 +17,11 @@ from mesosctl.facts import Facts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Host, Keys, learned
+from mesosctl.model.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
 from mesosctl.operations import completion, gate, record, workflow
 from mesosctl.operations.events import Events
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
-from mesosctl.report import HostFailure, HostReport, Report, ReportListener, Result, StageResult, Status
 from mesosctl.resources.program import Mode
 from mesosctl.settings.problem import InvalidInventory
 from mesosctl.tasks import Effect
@@ -30,7 +30,7 @@ from mesosctl.transport import Transport
 
 if TYPE_CHECKING:
     from mesosctl.clients.apis import ClusterApis
-    from mesosctl.operations.offline import BundleSource
+    from mesosctl.operations.setup.offline import BundleSource
 
 CONTROL_MACHINE = "(control machine)"
 """Stands for a host where the audit log lists a changed inventory or key."""
@@ -144,7 +144,7 @@ class Context:
         """The bundle that packages come from, None if the hosts have package sources."""
         path, sources = self.cluster.bundle, self.ledger.sources
         if path and path not in sources:
-            from mesosctl.operations.offline import BundleSource
+            from mesosctl.operations.setup.offline import BundleSource
 
             sources[path] = BundleSource(path)
         return sources[path] if path else None

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from contextlib import AbstractContextManager, nullcontext
 
 from mesosctl.errors import RefusedError
-from mesosctl.report import Report, ReportListener, Silent
+from mesosctl.model.report import Report, ReportListener, Silent
 
 
 class Events:

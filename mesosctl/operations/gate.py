@@ -10,15 +10,16 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.step import Step
 from mesosctl.facts.extras import Extra
 from mesosctl.model import Host
-from mesosctl.operations import hooks, package_removals
+from mesosctl.operations import hooks
 from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import package_removals
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import Effect, safety_checks
 from mesosctl.tasks.record.recall import recalled
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun
 
 if TYPE_CHECKING:
-    from mesosctl.operations.offline import BundleSource
+    from mesosctl.operations.setup.offline import BundleSource
 
 
 def checks_of(steps: Sequence[Step], *, revert: bool) -> list[SafetyCheck]:

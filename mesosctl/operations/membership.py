@@ -13,9 +13,9 @@ from mesosctl.model.record import Member, Record
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.context import Context
 from mesosctl.problems import Problem
+from mesosctl.support.text import host_list, some
 from mesosctl.tasks.record import members
 from mesosctl.tasks.safety_checks import membership
-from mesosctl.text import host_list, some
 
 
 def refusals(context: Context, leaving: Collection[str]) -> list[Problem]:

@@ -12,10 +12,10 @@ from mesosctl.operations.base import Precondition
 from mesosctl.operations.context import Context
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
+from mesosctl.support.text import host_list
 from mesosctl.tasks import STAGES
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.status import majority
-from mesosctl.text import host_list
 
 LOST = "If a host is permanently lost: mesosctl replace HOST NEW=ADDRESS --force, or mesosctl remove HOST --force"
 

@@ -15,7 +15,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host
 from mesosctl.model.record import Author, Record
-from mesosctl.report import HostFailure
+from mesosctl.model.report import HostFailure
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, identity, resources_of

@@ -13,15 +13,15 @@ from mesosctl.engine.lock import ClusterLock
 from mesosctl.engine.run import Run
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory import naming
-from mesosctl.mask import Mask
 from mesosctl.model import Host, origins
+from mesosctl.model.report import HostReport, Report, new_run_id
 from mesosctl.operations import membership
 from mesosctl.operations.base import Operation, Outcome, P, Plan, R
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.dependents.rule import Dependents
 from mesosctl.operations.refusals import SafetyRefusal, refuse
 from mesosctl.problems.accepted import Accepted
-from mesosctl.report import HostReport, Report, new_run_id
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks import settle
 from mesosctl.tasks.record import cache
 from mesosctl.tasks.safety_checks import authority

@@ -12,11 +12,13 @@ from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
 from mesosctl.facts import Facts
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host
-from mesosctl.operations import ensemble, hooks, package_removals
+from mesosctl.operations import hooks
+from mesosctl.operations.hosts import ensemble
+from mesosctl.operations.setup import package_removals
 from mesosctl.resources.program import Mode
 from mesosctl.resources.types import Resource, Service
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks.mesos.service import MASTER
 
 PARTS = tasks.Stage("bundle", "Parts of the bundle", ())

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import KW_ONLY, replace
 
 from mesosctl.errors import Severity
-from mesosctl.frozen import frozen
-from mesosctl.text import SHOWN, host_list
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import SHOWN, host_list
 
 __all__ = ["Problem", "Severity", "merged"]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mesosctl.report import HostEffect, Verb
+from mesosctl.model.report import HostEffect, Verb
 from mesosctl.resources.types import (
     Account,
     Archive,

@@ -23,7 +23,6 @@ import shlex
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from mesosctl.frozen import frozen
 from mesosctl.resources.types import (
     Account,
     Archive,
@@ -41,6 +40,7 @@ from mesosctl.resources.types import (
     SettingLine,
     Updates,
 )
+from mesosctl.support.frozen import frozen
 
 PARTS = (
     "prelude",

@@ -6,11 +6,11 @@ import base64
 import difflib
 from collections.abc import Callable, Sequence
 
-from mesosctl.mask import hide_keys
-from mesosctl.report import Action, Result, Status
+from mesosctl.model.report import Action, Result, Status
 from mesosctl.resources.effects import effects
 from mesosctl.resources.program import block_text
 from mesosctl.resources.types import Block, File, Link, Resource, Service
+from mesosctl.settings.mask import hide_keys
 
 SECRET = "content differs; it is secret and not shown"
 """Stands for the diff of a secret file."""

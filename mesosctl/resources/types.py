@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import BinaryIO
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 ANY_SERVICE = "*"
 """In `reread_by`: the C library reads the file for every program."""

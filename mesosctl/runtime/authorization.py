@@ -14,11 +14,11 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.logins import LoginEntry
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.tasks import TaskInfo
 from mesosctl.runtime.rights import may_call
+from mesosctl.shared.logins import LoginEntry
 
 _CONTAINERS = (
     "attach_containers_input",

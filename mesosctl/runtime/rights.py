@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from mesosctl.logins import LoginEntry, LoginKind
+from mesosctl.shared.logins import LoginEntry, LoginKind
 
 
 class Rights(NamedTuple):

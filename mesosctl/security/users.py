@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
-from mesosctl.private_files import state_folder, write_private
 
 
 def read(state: ClusterState) -> Users:

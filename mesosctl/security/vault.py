@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability, MesosKind
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
     AGENT,
@@ -35,7 +36,6 @@ from mesosctl.model.vault import (
     ingress_principal,
     unrevoked,
 )
-from mesosctl.private_files import state_folder, write_private
 from mesosctl.security import certificates, vault_merge
 
 PRINCIPALS = (OPERATOR, AGENT, MARATHON)

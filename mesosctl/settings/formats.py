@@ -17,7 +17,7 @@ from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Integer, Kind, ScalarKind, Text, Wrong, describe
 from mesosctl.settings.reader import INVALID, KeyPath, SettingsReader
 from mesosctl.settings.references import named_file
-from mesosctl.text import read_text
+from mesosctl.support.text import read_text
 
 _LABEL = r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?"
 _HOSTNAME = rf"{_LABEL}(?:\.{_LABEL})*"

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from mesosctl.settings import formats as form
 from mesosctl.settings import host_range
 from mesosctl.settings.kinds import ScalarKind, Text, Wrong
-from mesosctl.text import bracketed
+from mesosctl.support.text import bracketed
 
 SYNTAX = "[NAME=][USER@]ADDRESS[:PORT]"
 _ENTRY = (

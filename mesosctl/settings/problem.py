@@ -7,8 +7,8 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from mesosctl.errors import InventoryError, Severity
-from mesosctl.frozen import frozen
-from mesosctl.text import printable_line
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import printable_line
 
 WIDTH = 160
 """Characters of a source line that are shown; longer lines are cut around the caret."""

@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Final
 
 from mesosctl.errors import Severity
-from mesosctl.frozen import frozen
 from mesosctl.settings.nodes import Mark, Scalar
+from mesosctl.support.frozen import frozen
 
 KeyPath = tuple[str, ...]
 ANY = "*"

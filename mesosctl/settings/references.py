@@ -16,7 +16,7 @@ from mesosctl.model.vault import METRICS, NAMES, agent_principal
 from mesosctl.settings import nodes
 from mesosctl.settings.kinds import Free, Kind, describe
 from mesosctl.settings.reader import KeyPath, SettingsReader
-from mesosctl.text import utf16
+from mesosctl.support.text import utf16
 
 LITERAL = "literal"
 PLAIN_TEXT = "the inventory contains a secret in plain text"

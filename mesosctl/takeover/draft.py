@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from mesosctl.inventory.spec import INVENTORY
 from mesosctl.settings.references import holds_secret
 from mesosctl.settings.section import Section
-from mesosctl.text import some
+from mesosctl.support.text import some
 
 Place = tuple[str, ...]
 """The path of a key of the inventory."""

@@ -11,8 +11,8 @@ import importlib
 from enum import Enum, auto
 from typing import TYPE_CHECKING, Protocol, cast
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.support.frozen import frozen
 
 if TYPE_CHECKING:
     from mesosctl.facts import Facts

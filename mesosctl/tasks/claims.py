@@ -11,9 +11,9 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.resources.types import Directory, File, Resource, Service
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import STAGES, ports, resources_of
 from mesosctl.tasks.ports import Port
 

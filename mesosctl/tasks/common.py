@@ -7,10 +7,10 @@ import ipaddress
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Credentials, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.text import bracketed
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed
 
 TIME_SERVICES = {"debian": ("systemd-timesyncd", "systemd-timesyncd"), "redhat": ("chrony", "chronyd")}
 """Package and unit of each family's usual time service."""

@@ -11,10 +11,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from mesosctl.facts import Facts
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.runtime_programs import RuntimeProgram
 from mesosctl.tasks.status import Probe
 

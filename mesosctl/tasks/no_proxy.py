@@ -12,8 +12,8 @@ from collections.abc import Iterable
 
 from mesosctl.model import Cluster
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.support.text import bracketed, host_list
 from mesosctl.tasks.common import is_address
-from mesosctl.text import bracketed, host_list
 
 _MOST_WILDCARDS = 16
 """A network that needs more wildcards than this is left out for Java."""

@@ -7,9 +7,9 @@ the rest of the file.
 from __future__ import annotations
 
 from mesosctl.facts import Facts
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Block, File, Resource, SettingLine
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import COMPONENT_NAMES, module_of
 
 OWN = frozenset({"ssh_keys", "zookeeper", "mesos", "marathon"})

@@ -6,9 +6,9 @@ release that holds them, and the logins that Marathon accepts.
 
 from __future__ import annotations
 
-from mesosctl.frozen import frozen
-from mesosctl.logins import LoginKind
 from mesosctl.model import Host, Role, vault
+from mesosctl.shared.logins import LoginKind
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

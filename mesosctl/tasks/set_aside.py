@@ -8,11 +8,11 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_failure
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
+from mesosctl.support.text import printable
 from mesosctl.tasks.local_http import unpacked
-from mesosctl.text import printable
 
 CAUSE = "set-aside"
 _SHOWN_CHARACTERS = 80

@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Names, Role, learned
 from mesosctl.model.origins import Learned, Unsupported
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.private_files import state_folder, write_private
 from mesosctl.tasks.ingress.service import can_run_haproxy
 from mesosctl.tasks.names import service as names
 from mesosctl.tasks.zookeeper import ids

@@ -8,12 +8,12 @@ from enum import StrEnum
 from typing import Any, ClassVar, Protocol
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.expiry import Expiry
+from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
-from mesosctl.report import HostFailure
-from mesosctl.text import plural
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 
 
 class RoleState(StrEnum):

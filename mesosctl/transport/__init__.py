@@ -20,7 +20,7 @@ from collections.abc import Callable, Generator, Iterable
 from typing import TYPE_CHECKING, BinaryIO, Protocol
 
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 if TYPE_CHECKING:
     from mesosctl.model import Host

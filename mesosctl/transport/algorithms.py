@@ -5,7 +5,7 @@ from __future__ import annotations
 from paramiko import Message, Transport
 from paramiko.ssh_exception import IncompatiblePeer
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 CURVE = "curve25519-sha256"
 """The name in RFC 8731. Paramiko has this key exchange only under its older name, which hardened servers leave out."""

@@ -11,9 +11,9 @@ import threading
 from dataclasses import replace
 from pathlib import Path
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Secret, Ssh
 from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.support.frozen import frozen
 from mesosctl.transport.ssh_config import Settings, SshConfiguration
 
 DEFAULT_KEYS = ("id_ed25519", "id_ecdsa", "id_rsa")

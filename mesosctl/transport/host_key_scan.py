@@ -12,11 +12,11 @@ from collections.abc import Container, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from enum import StrEnum
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host
 from mesosctl.model.known_hosts import KnownHosts, known_name
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
-from mesosctl.private_files import state_folder, write_private
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import Endpoints, SshEndpoint, destination
 from mesosctl.transport.host_keys import INVENTORY, HostKey, Stored, TrustedKeys, judge

@@ -13,9 +13,9 @@ import hashlib
 from collections.abc import Sequence
 from pathlib import Path
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Ssh
 from mesosctl.model.known_hosts import HostKeyEntry, KnownHosts
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.endpoint import SshEndpoint
 

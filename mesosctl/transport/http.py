@@ -21,8 +21,8 @@ from typing import Any
 from urllib.parse import urlencode, urlsplit
 
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.frozen import frozen
-from mesosctl.text import bracketed
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed
 from mesosctl.transport import TransportError
 
 _FIREWALL = "is a firewall in between? Hosts of the inventory can be reached over SSH: --via-ssh"

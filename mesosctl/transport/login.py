@@ -29,8 +29,8 @@ from paramiko import (
 from paramiko.agent import AgentSSH
 from paramiko.pkey import PublicBlob
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Secret
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 from mesosctl.transport.algorithms import CERTIFICATE
 from mesosctl.transport.endpoint import DEFAULT_KEYS, SshEndpoint, SshIdentity

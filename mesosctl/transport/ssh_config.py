@@ -23,9 +23,9 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.model import Ssh
 from mesosctl.model.known_hosts import matches
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
 MAX_INCLUDES = 16

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from mesosctl.errors import MesosctlError
-from mesosctl.report import HostFailure
+from mesosctl.model.report import HostFailure
 
 PASSED, FAILED, NOT_APPLICABLE = "held", "broken", "not-applicable"
 WHOLE = "cluster"

@@ -19,9 +19,9 @@ import pytest
 
 from mesosctl.engine.failure_causes import failure_of
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
+from mesosctl.settings.mask import Mask
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import CHAPTERS
 from mesosctl.verify.fixtures import Fixtures, place_of

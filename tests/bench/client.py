@@ -17,7 +17,7 @@ def main(inventory: str) -> int:
     from mesosctl.engine.run import Run
     from mesosctl.engine.stage import StageRun
     from mesosctl.inventory.load import load_inventory
-    from mesosctl.report import Status, new_run_id
+    from mesosctl.model.report import Status, new_run_id
     from mesosctl.resources.program import APPLY
     from mesosctl.resources.types import Command, File
     from mesosctl.transport.ssh import SshTransport

@@ -25,11 +25,11 @@ from ipaddress import IPv4Address
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.marathon_model import App
-from mesosctl.marathon_model.app import AppHealthCheck, PortDefinition
-from mesosctl.marathon_model.ingress import Upstream
-from mesosctl.marathon_model.names import NamedApp, NamedTask, VipRoute
 from mesosctl.runtime.names.vips import assign_addresses
+from mesosctl.shared.marathon_model import App
+from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
+from mesosctl.shared.marathon_model.ingress import Upstream
+from mesosctl.shared.marathon_model.names import NamedApp, NamedTask, VipRoute
 from tests.bench import processes
 from tests.ports import free_port
 from tests.server_certificates import chain_for

@@ -34,7 +34,7 @@ from statistics import median
 from typing import NamedTuple
 from unittest.mock import patch
 
-from mesosctl.marathon_model.field_table import MARATHON_LIMITS
+from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 from tests import at_limits
 from tests.bench import marathon as marathons
 from tests.bench.framework import Framework, task

@@ -17,8 +17,8 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.runtime.master.validation import call_limits
+from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 from tests import at_limits
 from tests.bench import health
 from tests.bench.framework import Framework, task

@@ -13,7 +13,7 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry, format_logins, hash_password
+from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from tests.integration.marathon import Answer, Marathon
 from tests.integration.test_security import ACLS, SECRET, Secure, headers
 from tests.logs import assert_no_traceback

@@ -20,12 +20,12 @@ import pytest
 import testinfra
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry, format_logins, hash_password
 from mesosctl.model import Role
 from mesosctl.runtime import rights
 from mesosctl.runtime.http.public import PUBLIC
 from mesosctl.runtime.protocol import agent as agent_api
 from mesosctl.runtime.protocol import master as master_api
+from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from mesosctl.verify import routes as verified
 from tests.integration.programs import WAIT_SECONDS, Programs
 from tests.ports import free_port

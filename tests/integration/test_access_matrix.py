@@ -20,7 +20,7 @@ from typing import Any
 
 import pytest
 
-from mesosctl.logins import LoginEntry
+from mesosctl.shared.logins import LoginEntry
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.test_access import LOGINS, SECRET, Site, password
 

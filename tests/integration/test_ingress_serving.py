@@ -23,9 +23,9 @@ from typing import NamedTuple
 
 import pytest
 
-from mesosctl.marathon_model import App
-from mesosctl.marathon_model.app import AppHealthCheck, PortDefinition
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
+from mesosctl.shared.marathon_model import App
+from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
 from tests.ports import free_port
 from tests.server_certificates import chain_for, chain_signed_with_sha1
 from tests.stand_in_marathon import StandInMarathon

@@ -16,9 +16,9 @@ import pytest
 
 from mesosctl.inspection import probe_clients
 from mesosctl.inventory.load import read_bytes
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import VipBalancer
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.tasks.names import service
 from tests.integration.test_ingress import eventually
 from tests.lookups.network import private_network

@@ -22,8 +22,8 @@ from mesosctl.engine.scripts import TELL, script
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.lab import Lab
+from mesosctl.model.report import Status
 from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, read
-from mesosctl.report import Status
 from mesosctl.resources.program import APPLY, PLAN, RESTARTS, Lock, Mode, assemble, compile_program
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import (

@@ -23,9 +23,9 @@ from mesosctl.clients.trash import StoredVolume
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations import volume_file
 from mesosctl.operations.context import Context, Ledger
-from mesosctl.operations.volume_data import copy_volume, fill_volume
+from mesosctl.operations.storage import volume_file
+from mesosctl.operations.storage.volume_data import copy_volume, fill_volume
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.sshd import SSHD, Sshd, make_key
 from tests.integration.test_marathon_residency import DATABASE, FLAGS

@@ -52,10 +52,10 @@ class FakeHosts(dict):
         monkeypatch.setattr(run, "HostProgram", self._program)
         monkeypatch.setattr(run.Run, "_upload", lambda *_: None)
         monkeypatch.setattr("mesosctl.distribution.bundled.ensure", lambda cluster, facts: cluster)
-        monkeypatch.setattr("mesosctl.operations.package_removals.with_packages", self._adding("packages"))
+        monkeypatch.setattr("mesosctl.operations.setup.package_removals.with_packages", self._adding("packages"))
         monkeypatch.setattr("mesosctl.operations.gate.with_occupants", self._adding("occupants"))
-        monkeypatch.setattr("mesosctl.operations.host_trust.scan", self._scan)
-        monkeypatch.setattr("mesosctl.operations.preflight.findings", lambda *_: self.check_results)
+        monkeypatch.setattr("mesosctl.operations.access.host_trust.scan", self._scan)
+        monkeypatch.setattr("mesosctl.operations.setup.preflight.findings", lambda *_: self.check_results)
 
     def __missing__(self, name):
         self[name] = FakeHost()

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Any
 
-from mesosctl.marathon_model import Group, parse_app, put, remove, update_app
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, StateChange
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.secrets import SecretStore
@@ -18,6 +17,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Value
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Form, Resources
+from mesosctl.shared.marathon_model import Group, parse_app, put, remove, update_app
 from tests.clock import SimulatedClock
 
 START = 1_700_000_000.0

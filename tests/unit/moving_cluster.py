@@ -13,7 +13,6 @@ from unittest.mock import Mock
 
 import msgspec
 
-from mesosctl import polling
 from mesosctl.clients import residents as client
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.errors import Exists, NotFound, Unavailable
@@ -22,15 +21,16 @@ from mesosctl.clients.trash import Holdings, StoredVolume
 from mesosctl.clients.volumes import app_of_volume
 from mesosctl.clients.workloads import LOCAL_VOLUMES, Workload
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model import parse_pod, put
-from mesosctl.marathon_model.volume_changes import persistent_volumes
-from mesosctl.operations import volume_moves
 from mesosctl.operations.apps.drain import Drain
-from mesosctl.operations.volume_target import UnfitTarget
+from mesosctl.operations.storage import volume_moves
+from mesosctl.operations.storage.volume_target import UnfitTarget
 from mesosctl.runtime.marathon.api import residents as routes
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import parse_pod, put
+from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
+from mesosctl.support import polling
 from tests.unit.marathon.test_marathon_holds import next_leader
 from tests.unit.marathon.test_marathon_residency import FRAMEWORK, Site
 

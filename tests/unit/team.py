@@ -20,7 +20,7 @@ from mesosctl.model.record import parse_record
 from mesosctl.model.secret_keys import parse_keys
 from mesosctl.model.state import ClusterState
 from mesosctl.model.users import parse_users
-from mesosctl.operations import users
+from mesosctl.operations.access import users
 from mesosctl.operations.backup import control_machine
 from mesosctl.resources.types import Block, Command, File, Service, is_shared
 from mesosctl.tasks import safety_checks
@@ -163,8 +163,8 @@ class Team:
         self.hosts = RememberingHosts(monkeypatch)
         master = Mock(**{"find.return_value": None, "agents.return_value": [], "tasks.return_value": []})
         monkeypatch.setattr(ClusterApis, "master", lambda apis: master)
-        monkeypatch.setattr("mesosctl.operations.secure._give_data", Mock())
-        monkeypatch.setattr("mesosctl.operations.replace.scan", lambda *_: [])
+        monkeypatch.setattr("mesosctl.operations.access.secure._give_data", Mock())
+        monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
         # No ZooKeeper runs on fake hosts, so the only data could be on the server that is down.
         checks = [check for check in safety_checks.CHECKS if not check.name.startswith("ZooKeeper")]
         monkeypatch.setattr(safety_checks, "CHECKS", checks)

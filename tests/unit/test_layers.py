@@ -8,18 +8,17 @@ import mesosctl
 from tests.unit.imports import imports_of
 
 LAYERS = (
-    {"atomic_files", "errors", "frozen", "polling", "text", "__version__"},
+    {"errors", "support", "__version__"},
     {"problems"},
     {"app_diagnosis", "model", "templates"},
     {"settings"},
-    {"mask", "private_files", "report"},
     {"facts", "resources", "security"},
     {"tasks", "transport"},
     {"inventory"},
     {"distribution"},
     {"engine"},
     {"definitions"},
-    {"clients", "dev_docker"},
+    {"clients"},
     {"inspection"},
     {"operations"},
     {"ansible", "dev", "lab", "takeover", "verify"},
@@ -27,7 +26,7 @@ LAYERS = (
     {"__main__"},
 )
 """The toolkit's packages. Each imports from layers above its own in this list, and from itself."""
-SHARED = {"limits", "master_limits", "logins", "marathon_model", "patterns"}
+SHARED = {"shared"}
 """Used by both the toolkit and the runtime."""
 HOME = Path(mesosctl.__file__).parent
 

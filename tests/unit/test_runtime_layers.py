@@ -60,8 +60,8 @@ def imported_modules(path, modules):
 
 @cache
 def import_graph():
-    """For each module of the runtime and of Marathon's model, those of them that it imports."""
-    paths = [path for package in ("runtime", "marathon_model") for path in (HOME / package).rglob("*.py")]
+    """For each module of the runtime and of what it shares, those of them that it imports."""
+    paths = [path for package in ("runtime", "shared") for path in (HOME / package).rglob("*.py")]
     modules = {module_name(path): path for path in paths}
     return {name: modules.keys() & imported_modules(path, modules) for name, path in modules.items()}
 

@@ -13,15 +13,15 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.security import vault
 from tests.bench.startup import inventory
 
-OWN_MODULES = 46
+OWN_MODULES = 47
 OF_TASKS = {"mesosctl.tasks", "mesosctl.tasks.ports"}
 OF_TASKS |= {"mesosctl.tasks.sections.ingress", "mesosctl.tasks.sections.monitoring"}
-PACKAGES = {"cli", "errors", "frozen", "inventory", "model", "settings", "tasks", "text"}
+PACKAGES = {"cli", "errors", "inventory", "model", "settings", "support", "tasks"}
 LIBRARIES = {"base64", "binascii", "click", "copy", "dataclasses", "encodings", "ipaddress", "struct", "yaml"}
 """Beyond those that click and pathlib import. Python's built-in and private modules are not counted."""
-APP_LIST_PACKAGES = {"cli", "clients", "definitions", "errors", "frozen", "inspection", "marathon_model", "text"}
+APP_LIST_PACKAGES = {"cli", "clients", "definitions", "errors", "inspection", "shared", "support"}
 APP_LIST_PACKAGES |= {"inventory", "transport"}
-APP_LIST_MODULES = 37
+APP_LIST_MODULES = 39
 HEAVY_LIBRARIES = {"asyncio", "concurrent", "cryptography", "jinja2", "paramiko", "subprocess", "yaml"}
 
 PROGRAM = """

@@ -19,8 +19,8 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.keys import PushKeys, RevokeKeys, RevokeOperator, RotateKeys
-from mesosctl.text import host_list
+from mesosctl.operations.access.keys import PushKeys, RevokeKeys, RevokeOperator, RotateKeys
+from mesosctl.support.text import host_list
 
 NAMES_SHOWN = 60
 """Characters of host names in a message."""

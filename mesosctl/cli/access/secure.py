@@ -14,7 +14,7 @@ from mesosctl.cli.output.rotation import pause_option, paused_lines
 from mesosctl.cli.output.status_table import login_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, UsageError
-from mesosctl.operations.secure import Secure, SecureChange, SecurePlan, not_rotated
+from mesosctl.operations.access.secure import Secure, SecureChange, SecurePlan, not_rotated
 
 EXPORT = "mesosctl state export FILE, to keep a copy of the new keys"
 

@@ -20,10 +20,10 @@ from mesosctl.cli.session import Session, exit_code
 from mesosctl.clients import endpoints
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
+from mesosctl.model.report import Report
 from mesosctl.model.users import LEVELS, Level, UserRecord
-from mesosctl.operations.users import AddUser, RemoveUser, UserPlan, current_users
-from mesosctl.report import Report
-from mesosctl.text import host_list
+from mesosctl.operations.access.users import AddUser, RemoveUser, UserPlan, current_users
+from mesosctl.support.text import host_list
 
 host_options = run_options_without("limit", "timeout", "step_timeout", "output")
 

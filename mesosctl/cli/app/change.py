@@ -19,7 +19,7 @@ from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
 from mesosctl.operations.apps.restart import RestartApp, RestartPlan
 from mesosctl.operations.apps.tracking import WaitOptions
 from mesosctl.operations.apps.update import ScaleApp, UpdateApp, UpdatePlan
-from mesosctl.text import plural
+from mesosctl.support.text import plural
 
 
 @click.command()

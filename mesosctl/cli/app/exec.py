@@ -13,7 +13,7 @@ from mesosctl.cli.layout import say
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.exec import SHELL, CannotRunError, exec_target
-from mesosctl.text import printable
+from mesosctl.support.text import printable
 
 
 class _ExecCommand(click.Command):

@@ -13,7 +13,7 @@ from mesosctl.cli.layout import say
 from mesosctl.cli.output import render
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.listing import ListedApp, list_apps
-from mesosctl.text import plural, printable
+from mesosctl.support.text import plural, printable
 
 _HEADING = ("ID", "STATUS", "INSTANCES", "HEALTHY", "CPUS", "MEM", "RUNS")
 

@@ -14,7 +14,7 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.log_stream import LogLines, LogStream
 from mesosctl.inspection.apps.logs import STREAMS
 from mesosctl.inspection.apps.lookup import absolute, suggesting
-from mesosctl.text import printable
+from mesosctl.support.text import printable
 
 COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 

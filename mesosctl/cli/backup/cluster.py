@@ -35,13 +35,13 @@ from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
 from mesosctl.model.distribution import Capability
-from mesosctl.text import plural, some
+from mesosctl.support.text import plural, some
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
     from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
     from mesosctl.operations.backup.volumes import BackupPlan
-    from mesosctl.operations.restore import RestorePlan
+    from mesosctl.operations.recovery.restore import RestorePlan
 
 LOSSES = ("lost-apps", "lost-settings", "lost-volumes")
 """The ids that `restore --accept` takes."""
@@ -120,9 +120,9 @@ def _cluster_data(session: Session, *, dry_run: bool) -> Data:
     """Read ZooKeeper, and bring this machine's files up to date with the cluster."""
     from mesosctl.clients.endpoints import require_vault
     from mesosctl.inspection.disasters import lost_data
+    from mesosctl.operations.access.users import current_users
     from mesosctl.operations.backup import instances, secret_keys, trees, znodes
     from mesosctl.operations.refusals import refuse
-    from mesosctl.operations.users import current_users
     from mesosctl.security import users
 
     require_vault(session.cluster)
@@ -208,7 +208,7 @@ def restore(
     from mesosctl.cli.session import Session
     from mesosctl.operations.backup import instances, sealed, secret_keys, trees
     from mesosctl.operations.backup.volumes import SavedData
-    from mesosctl.operations.restore import Restore, RestoreRefusal
+    from mesosctl.operations.recovery.restore import Restore, RestoreRefusal
 
     archive, secret = opened(file, passphrase)
     if archive.data is None:

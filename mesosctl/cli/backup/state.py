@@ -13,7 +13,7 @@ from mesosctl.cli.backup.files import file_options, opened, save, show
 from mesosctl.cli.common import accept_option, agree, inventory_only_option
 from mesosctl.errors import ExitCode, MesosctlError
 from mesosctl.inventory.find import DEFAULT, VARIABLE
-from mesosctl.text import plural
+from mesosctl.support.text import plural
 
 
 @click.group()

@@ -17,8 +17,8 @@ from mesosctl.cli.layout import wrapped
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import alert_delivery
-from mesosctl.report import HostFailure
-from mesosctl.text import host_list
+from mesosctl.model.report import HostFailure
+from mesosctl.support.text import host_list
 
 
 @click.group(short_help="Test that alerts reach their receivers.")

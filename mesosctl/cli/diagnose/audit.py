@@ -13,9 +13,9 @@ from mesosctl.engine.audit import from_hosts, records
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.requests import collect
 from mesosctl.inventory.load import load_inventory
-from mesosctl.report import Report
+from mesosctl.model.report import Report
+from mesosctl.support.text import duration, host_list
 from mesosctl.tasks.mesos import logins
-from mesosctl.text import duration, host_list
 
 COLUMNS = ("TIME (UTC)", "RUN", "WHO", "ACTION", "RESULT", "CHANGED", "TOOK", "FAILED")
 

@@ -26,7 +26,7 @@ from mesosctl.inspection.work_causes import drained
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.documents import as_cause
-from mesosctl.text import host_list, plural
+from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Find out why the cluster is not healthy.")

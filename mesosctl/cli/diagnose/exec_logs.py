@@ -34,9 +34,9 @@ from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.inspection import logs as log
 from mesosctl.inspection.logs import LogLine
-from mesosctl.operations.exec import EXIT_STATUS, ExecResult, execute
-from mesosctl.report import Report
-from mesosctl.text import host_list
+from mesosctl.model.report import Report
+from mesosctl.operations.hosts.exec import EXIT_STATUS, ExecResult, execute
+from mesosctl.support.text import host_list
 
 HOST_COLOURS = ("cyan", "green", "magenta", "yellow", "blue")
 

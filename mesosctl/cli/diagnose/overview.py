@@ -21,7 +21,7 @@ from mesosctl.inspection.apps.overview import (
     list_nodes,
     list_tasks,
 )
-from mesosctl.text import duration
+from mesosctl.support.text import duration
 
 UNKNOWN = "?"
 

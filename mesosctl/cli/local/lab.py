@@ -16,7 +16,7 @@ from mesosctl import lab as labs
 from mesosctl.cli.common import dry_run_option, output_option, print_document, would
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.lab.state import Progress
-from mesosctl.text import plural
+from mesosctl.support.text import plural
 
 name_option = click.option("--name", default="lab", show_default=True, metavar="X", help="Name of the lab.")
 

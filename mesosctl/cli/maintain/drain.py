@@ -10,7 +10,7 @@ from mesosctl.cli.connection import connection_options, host_session
 from mesosctl.cli.maintain.draining import host_options, note_moves, show_moves, timeout_option
 from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.operations.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
+from mesosctl.operations.hosts.drain import DrainAgent, DrainPlan, UndrainAgent, agent_named
 
 
 @click.command(short_help="Move all tasks of an agent to other agents.")

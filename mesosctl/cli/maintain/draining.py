@@ -17,10 +17,10 @@ from mesosctl.cli.output.volume_moves import volume_lines, volumes_document
 from mesosctl.cli.session import Session, exit_code
 from mesosctl.errors import ExitCode
 from mesosctl.model import Cluster, Role
-from mesosctl.operations.agent_logins import Revoked, revoked_with
+from mesosctl.operations.access.agent_logins import Revoked, revoked_with
 from mesosctl.operations.apps.drain_plan import Move, Moves
-from mesosctl.operations.drain import TIMEOUT
-from mesosctl.operations.remove import Departure, FinishDeparture, Update
+from mesosctl.operations.hosts.drain import TIMEOUT
+from mesosctl.operations.hosts.remove import Departure, FinishDeparture, Update
 
 Function = TypeVar("Function", bound=Callable[..., Any])
 

@@ -17,7 +17,7 @@ from mesosctl.model import Cluster, Role
 from mesosctl.operations.patch.needs import ON_REQUEST
 from mesosctl.operations.patch.operation import Patch, PatchPlan
 from mesosctl.operations.patch.planning import Turn, is_server
-from mesosctl.text import host_list, plural, some
+from mesosctl.support.text import host_list, plural, some
 
 
 def _options(function: Callable[..., Any]) -> Any:

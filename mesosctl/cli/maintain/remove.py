@@ -14,8 +14,8 @@ from mesosctl.errors import ExitCode
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Role
 from mesosctl.operations import membership
-from mesosctl.operations.remove import Remove, has_left_inventory, host_named
-from mesosctl.operations.replace import Replace, Succession
+from mesosctl.operations.hosts.remove import Remove, has_left_inventory, host_named
+from mesosctl.operations.hosts.replace import Replace, Succession
 
 
 @click.command(short_help="Take a host out of the cluster permanently.")

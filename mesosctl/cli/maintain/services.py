@@ -21,10 +21,10 @@ from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.logs import service_named
 from mesosctl.inspection.status import once_settled
-from mesosctl.operations import services
 from mesosctl.operations.base import Impact, StepsOperation
-from mesosctl.operations.start_cluster import StartCluster
-from mesosctl.text import host_list
+from mesosctl.operations.setup import services
+from mesosctl.operations.setup.start_cluster import StartCluster
+from mesosctl.support.text import host_list
 
 
 @click.command(short_help="Start the services of the cluster.")

@@ -20,8 +20,8 @@ from mesosctl.cli.common import (
 from mesosctl.cli.session import Session
 from mesosctl.engine.lock_holder import by_run, locks_text
 from mesosctl.errors import ExitCode
-from mesosctl.operations.unlock import Unlock, UnlockPlan
-from mesosctl.text import host_list
+from mesosctl.operations.hosts.unlock import Unlock, UnlockPlan
+from mesosctl.support.text import host_list
 
 
 @click.command(short_help="Release the locks that a killed run has left on the hosts.")

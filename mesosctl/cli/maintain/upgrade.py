@@ -10,11 +10,11 @@ from mesosctl.cli.common import RunOptions, change_options, inventory_option, ru
 from mesosctl.cli.output import versions
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
+from mesosctl.model.report import Action, Status
 from mesosctl.operations.upgrade import choice
 from mesosctl.operations.upgrade.back import Rollback, RollbackPlan
 from mesosctl.operations.upgrade.forward import Finalize, FinalizePlan, Upgrade, UpgradePlan
-from mesosctl.report import Action, Status
-from mesosctl.text import host_list, versions_text
+from mesosctl.support.text import host_list, versions_text
 
 ROLL_BACK = "mesosctl rollback"
 FINALIZE = "mesosctl upgrade --finalize"

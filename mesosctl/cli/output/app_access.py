@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.logs import LogExcerpt
-from mesosctl.marathon_model.answers.serving import AppUrl
+from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 
 def access_lines(access: AppAccess) -> Iterator[str]:

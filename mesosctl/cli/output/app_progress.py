@@ -13,9 +13,9 @@ from mesosctl.cli.output.app_access import excerpt_lines
 from mesosctl.cli.output.display import lively
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
-from mesosctl.marathon_model.answers.diagnosis import WaitsFor
-from mesosctl.marathon_model.answers.serving import UrlState
-from mesosctl.text import printable
+from mesosctl.shared.marathon_model.answers.diagnosis import WaitsFor
+from mesosctl.shared.marathon_model.answers.serving import UrlState
+from mesosctl.support.text import printable
 
 if TYPE_CHECKING:
     from rich.console import RenderableType

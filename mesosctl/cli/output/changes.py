@@ -10,8 +10,8 @@ import click
 
 from mesosctl.cli.layout import fitted, wrapped
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
-from mesosctl.report import Report, Result, Status
-from mesosctl.text import plural
+from mesosctl.model.report import Report, Result, Status
+from mesosctl.support.text import plural
 
 CHANGES = (Status.PENDING, Status.CHANGED)
 COLOURS = {

@@ -14,7 +14,7 @@ from typing import TextIO
 
 from mesosctl.cli.common import RunOptions
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
-from mesosctl.report import ReportListener, Silent
+from mesosctl.model.report import ReportListener, Silent
 
 
 @contextmanager

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 import click
 
 from mesosctl.inspection.status import ClusterStatus
-from mesosctl.marathon_model.answers.diagnosis import TROUBLED
 from mesosctl.model import Cluster
 from mesosctl.problems import Severity
-from mesosctl.text import host_list
+from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED
+from mesosctl.support.text import host_list
 
 MOST_APPS = 20
 

@@ -14,9 +14,9 @@ from mesosctl.cli.common import table, would
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.inspection.apps.job_runs import ListedRun, last_result, runs_of, trouble
-from mesosctl.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
 from mesosctl.operations.apps.job_run import JobRunPlan, RunEvent, RunRemark, RunStarted
-from mesosctl.text import duration, printable
+from mesosctl.shared.marathon_model.answers.jobs import JobStatus, RunHistory, RunState, RunStatus
+from mesosctl.support.text import duration, printable
 
 _STATES: Mapping[str, str] = {
     RunState.INITIAL: "waiting",

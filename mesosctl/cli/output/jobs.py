@@ -10,7 +10,7 @@ from mesosctl.cli.output.job_runs import local_time
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.cli.output.verdict import show_warnings, verdict_document
 from mesosctl.operations.apps.jobs import JobApplied, JobRemoval, JobRemovalPlan, JobsPlan
-from mesosctl.text import plural
+from mesosctl.support.text import plural
 
 _PLANNED = {"create": "would be created", "update": "would be updated", "none": "is unchanged"}
 _DONE = {"create": "created", "update": "updated", "none": "is unchanged"}

@@ -19,7 +19,7 @@ from rich.table import Table
 from rich.text import Text
 
 from mesosctl.cli import keyboard
-from mesosctl.report import HostFailure, Result, Status
+from mesosctl.model.report import HostFailure, Result, Status
 
 PER_SECOND = 6
 FRAME = 5

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING
 import click
 
 from mesosctl.cli import outcome
-from mesosctl.text import host_list, plural
+from mesosctl.support.text import host_list, plural
 
 if TYPE_CHECKING:
     from mesosctl.clients.volumes import Task, Volume
-    from mesosctl.operations.orphaned_workloads import Losses
+    from mesosctl.operations.recovery.orphaned_workloads import Losses
 
 
 def loss_lines(losses: Losses) -> Iterator[str]:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from mesosctl.report import Result, Status, Verb
-from mesosctl.text import host_list, plural
+from mesosctl.model.report import Result, Status, Verb
+from mesosctl.support.text import host_list, plural
 
 
 def phrase(result: Result) -> str:

@@ -16,9 +16,9 @@ from mesosctl.cli.layout import fitted
 from mesosctl.cli.output.changes import CHANGES, COLOURS, heading
 from mesosctl.cli.output.phrases import added_kind, on_hosts, phrase
 from mesosctl.engine.run import FACTS_STAGE
-from mesosctl.report import HostFailure, Result, Status
+from mesosctl.model.report import HostFailure, Result, Status
+from mesosctl.support.text import plural
 from mesosctl.tasks import STAGES
-from mesosctl.text import plural
 
 TITLES = {FACTS_STAGE: "Inspection of the hosts", **{stage.name: stage.title for stage in STAGES}}
 SLOW_STEP = 5.0

@@ -10,9 +10,9 @@ from mesosctl.cli.common import table
 from mesosctl.cli.layout import say
 from mesosctl.cli.output.operation import OperationView
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.marathon_model.answers.secrets import SecretStatus
 from mesosctl.operations.apps.base import P, R
 from mesosctl.operations.apps.secrets import SecretRemovalPlan, SecretRollbackPlan, SetSecretPlan, StoredSecret
+from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 
 _STORED = {
     "create": "Created the secret {}.",

@@ -15,10 +15,10 @@ from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OPERATOR
 from mesosctl.problems import Problem, merged
+from mesosctl.support.text import duration, host_list, plural
 from mesosctl.tasks.components import COMPONENTS, open_ports
 from mesosctl.tasks.status import Description, HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
-from mesosctl.text import duration, host_list, plural
 
 COLOURS = {"good": "green", "warning": "yellow", "bad": "red"}
 DOWN = ("unreachable", "refused", "timeout", "connection-lost")

@@ -9,7 +9,7 @@ The JSON document, the only thing on standard output then:
                       "stages": [{"stage": name, "seconds": number,
                                   "results": [{"resource": text, "status": text, "message": text, "diff": text}]}]}}}
 
-`status` is a `Status`, `cause` one of `mesosctl.report.Failure`. Secrets are masked already.
+`status` is a `Status`, `cause` one of `mesosctl.model.report.Failure`. Secrets are masked already.
 """
 
 from __future__ import annotations
@@ -24,9 +24,9 @@ import click
 from mesosctl.cli.common import RunOptions, print_document
 from mesosctl.cli.layout import fitted
 from mesosctl.cli.output.changes import COLOURS
+from mesosctl.model.report import HostFailure, HostReport, Report, Status
 from mesosctl.operations.runner import CONTINUE
-from mesosctl.report import HostFailure, HostReport, Report, Status
-from mesosctl.text import duration, host_list, plural
+from mesosctl.support.text import duration, host_list, plural
 
 UNLIMITED = 100_000
 """Number of lines if the output is not a terminal."""

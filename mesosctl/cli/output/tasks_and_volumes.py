@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from mesosctl.text import duration, host_list, plural, printable
+from mesosctl.support.text import duration, host_list, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import Holdings, StoredVolume

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from datetime import UTC, datetime
 
-from mesosctl.text import duration
+from mesosctl.support.text import duration
 
 
 def age_of(moment: str) -> str:

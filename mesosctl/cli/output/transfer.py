@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 import click
 
 from mesosctl.cli.output.tasks_and_volumes import byte_size
-from mesosctl.text import printable
+from mesosctl.support.text import printable
 
 REDRAW_SECONDS = 0.2
 LINE_SECONDS = 10.0

@@ -8,9 +8,9 @@ import click
 from msgspec.structs import asdict
 
 from mesosctl.cli.layout import say
-from mesosctl.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
 from mesosctl.operations.apps.admission import finding_text
-from mesosctl.text import plural
+from mesosctl.shared.marathon_model.answers.verdict import Consequences, Finding, GainedAndLost, Verdict
+from mesosctl.support.text import plural
 
 accept_mistake_option = click.option(
     "--accept",

@@ -9,15 +9,15 @@ from typing import NamedTuple
 
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosKind
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.upgrade.canary import CanaryFailure
 from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions
 from mesosctl.operations.upgrade.steps import Former
-from mesosctl.report import Report, Status
+from mesosctl.support.text import host_list, versions_text
 from mesosctl.tasks.mesos.package import CURRENT
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember
 from mesosctl.tasks.zookeeper.package import HOME, PACKAGE, pinned
-from mesosctl.text import host_list, versions_text
 
 FINALIZES_EARLIER = "Hosts keep one previous version, so the last upgrade can no longer be rolled back afterwards."
 

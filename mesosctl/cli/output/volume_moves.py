@@ -9,8 +9,8 @@ import click
 
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, described
 from mesosctl.operations.apps.volume_plan import LossCause, VolumeLoss, VolumeMove, VolumePlan
-from mesosctl.operations.remove import Departure
-from mesosctl.text import printable
+from mesosctl.operations.hosts.remove import Departure
+from mesosctl.support.text import printable
 
 _COULD_BE_SAVED = (LossCause.PINNED, LossCause.NO_ROOM, LossCause.UNSUPPORTED)
 

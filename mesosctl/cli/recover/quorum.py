@@ -14,9 +14,9 @@ from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model import Role, learned
-from mesosctl.operations.orphaned_workloads import LOST_VOLUMES
-from mesosctl.operations.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
-from mesosctl.text import host_list, plural
+from mesosctl.operations.recovery.orphaned_workloads import LOST_VOLUMES
+from mesosctl.operations.recovery.recover_quorum import Rebuild, RebuildRefusal, RecoverQuorum
+from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Rebuild ZooKeeper after most of its servers are permanently lost.")

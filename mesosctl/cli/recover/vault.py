@@ -20,8 +20,8 @@ from mesosctl.cli.output.status_table import login_lines
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
 from mesosctl.model.state import ClusterState
-from mesosctl.operations.recover_vault import KEPT, RecoverSecrets, RecoveryPlan
-from mesosctl.text import host_list, plural
+from mesosctl.operations.recovery.recover_vault import KEPT, RecoverSecrets, RecoveryPlan
+from mesosctl.support.text import host_list, plural
 
 
 @click.command(short_help="Manage a secured cluster again after its control machine's files were lost.")

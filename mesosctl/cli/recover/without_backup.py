@@ -13,7 +13,7 @@ from mesosctl.cli.common import RunOptions, dry_run_option, inventory_only_optio
 from mesosctl.cli.output.orphaned_workloads import note_ending, ownerless_lines, task_lines
 from mesosctl.cli.session import Session
 from mesosctl.errors import ExitCode
-from mesosctl.operations.without_backup import FreshStart, WithoutBackup
+from mesosctl.operations.recovery.without_backup import FreshStart, WithoutBackup
 
 
 @click.command(short_help="Continue without a backup after ZooKeeper has lost its data.")

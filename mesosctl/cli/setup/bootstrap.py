@@ -21,10 +21,10 @@ from mesosctl.cli.output import summary, versions
 from mesosctl.cli.output.tasks_and_volumes import deletion_lines, task_lines
 from mesosctl.cli.session import STAGE_NAMES, Session
 from mesosctl.errors import ExitCode, RefusedError
-from mesosctl.operations.bootstrap import Bootstrap, BootstrapPlan
-from mesosctl.operations.reset import Reset, ResetPlan
-from mesosctl.report import Action, Status
-from mesosctl.text import host_list, versions_text
+from mesosctl.model.report import Action, Status
+from mesosctl.operations.setup.bootstrap import Bootstrap, BootstrapPlan
+from mesosctl.operations.setup.reset import Reset, ResetPlan
+from mesosctl.support.text import host_list, versions_text
 
 
 @click.command(short_help="Show what bootstrap would change, as diffs; changes nothing.")
@@ -83,7 +83,7 @@ def bootstrap(
 def _trust_new_hosts(session: Session) -> None:
     """A key that has changed is never offered: the run refuses that host, and `hosts trust --replace` is the way."""
     from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.host_trust import hosts_without_keys, plan_trust
+    from mesosctl.operations.access.host_trust import hosts_without_keys, plan_trust
 
     hosts = hosts_without_keys(session.cluster, session.limit.hosts)
     if not hosts:

@@ -29,7 +29,7 @@ from mesosctl.cli.common import (
 )
 from mesosctl.cli.output.display import lively
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError
-from mesosctl.text import plural
+from mesosctl.support.text import plural
 
 if TYPE_CHECKING:
     from mesosctl.distribution.offline.contents import BundledFile, OfflineBundle, TargetSystem

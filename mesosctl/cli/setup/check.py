@@ -29,9 +29,9 @@ from mesosctl.errors import ExitCode
 from mesosctl.facts import Facts
 from mesosctl.inspection.check import CHECKS, check_of, repair
 from mesosctl.operations.base import StepsOperation
-from mesosctl.operations.preflight import check_hosts
+from mesosctl.operations.setup.preflight import check_hosts
 from mesosctl.problems import Problem, Severity, merged
-from mesosctl.text import host_list, plural
+from mesosctl.support.text import host_list, plural
 
 COLOURS = {Severity.OK: "green", Severity.WARNING: "yellow", Severity.ERROR: "red"}
 

@@ -90,7 +90,7 @@ def trust(
     the new key is the expected one.
     """
     from mesosctl.cli.output import fingerprints
-    from mesosctl.operations.host_trust import plan_trust
+    from mesosctl.operations.access.host_trust import plan_trust
 
     cluster = load_inventory(inventory, require_secrets=False)
     plan = plan_trust(cluster, parse(limit, cluster).hosts, replace=replace, expect=expect)

@@ -33,9 +33,9 @@ from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
 from mesosctl.inspection import proxy_overrides, proxy_processes, proxy_routes, proxy_settings, proxy_trial
 from mesosctl.inspection.proxy_routes import TOOLS, Route, Way
 from mesosctl.inspection.proxy_settings import ToolSetting
-from mesosctl.operations.proxy import SetProxy, UnsetProxy, grouped
-from mesosctl.report import Report
-from mesosctl.text import host_list
+from mesosctl.model.report import Report
+from mesosctl.operations.setup.proxy import SetProxy, UnsetProxy, grouped
+from mesosctl.support.text import host_list
 
 COLOURS = {Way.DIRECT: "green", Way.PROXY: "cyan", Way.UNKNOWN: "bright_black"}
 TRIAL_COLOURS = {TrialResult.ACCEPTED: "green", TrialResult.REFUSED: "red"}

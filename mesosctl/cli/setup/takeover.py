@@ -16,12 +16,12 @@ from mesosctl.errors import ExitCode, RefusedError
 from mesosctl.inventory.initial import GivenHost, expanded, initial, refuse_existing, targets, write_new
 from mesosctl.inventory.load import load_inventory, read_bytes
 from mesosctl.model import Cluster
-from mesosctl.report import HostFailure, Report
+from mesosctl.model.report import HostFailure, Report
+from mesosctl.support.text import host_list
 from mesosctl.takeover import cluster as takeover
 from mesosctl.takeover import inventory
 from mesosctl.takeover.draft import Draft
 from mesosctl.takeover.survey import Survey, survey
-from mesosctl.text import host_list
 from mesosctl.transport.host_key_scan import State, listed, scan, store
 from mesosctl.transport.ssh import SshTransport
 

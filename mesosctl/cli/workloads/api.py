@@ -19,7 +19,7 @@ from mesosctl.cli.layout import say
 from mesosctl.errors import ExitCode, MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.operations.apps.api_call import api_call, server_for
-from mesosctl.text import printable
+from mesosctl.support.text import printable
 
 
 @click.command(short_help="Send any request to the leading master or Marathon.")

@@ -35,12 +35,18 @@ from mesosctl.errors import ExitCode, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import absolute
 from mesosctl.inspection.apps.volumes import Spare, spares_among, volumes_of
-from mesosctl.operations.volumes import PurgePlan, PurgeVolumes, RestoreVolume, VolumeRestoration, require_reports
-from mesosctl.text import duration, plural
+from mesosctl.operations.storage.volumes import (
+    PurgePlan,
+    PurgeVolumes,
+    RestoreVolume,
+    VolumeRestoration,
+    require_reports,
+)
+from mesosctl.support.text import duration, plural
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
-    from mesosctl.operations.volume_transfer import ExportPlan, ImportPlan, Transferred
+    from mesosctl.operations.storage.volume_transfer import ExportPlan, ImportPlan, Transferred
 
 host_options = run_options_without("timeout", "step_timeout", "output")
 volume_option = click.option("--volume", "name", default="", metavar="PATH", help="Which of an instance's volumes.")
@@ -118,8 +124,8 @@ def export(
     Name it by its app or pod, its persistence id, or its ID in the trash. Its instance is stopped during the export,
     and then returns to its previous state, whatever happens. Needs SSH to the volume's host.
     """
-    from mesosctl.operations.volume_file import TarTarget
-    from mesosctl.operations.volume_transfer import ExportVolume, VolumeChoice
+    from mesosctl.operations.storage.volume_file import TarTarget
+    from mesosctl.operations.storage.volume_transfer import ExportVolume, VolumeChoice
 
     def show(plan: ExportPlan) -> None:
         outcome.note(volumes=[volume_document(plan.volume)], file=file, consistent=not plan.is_live)
@@ -178,8 +184,8 @@ def import_(
     stopped during the import, and then returns to its previous state. A file that is damaged changes nothing. Needs SSH
     to the volume's host.
     """
-    from mesosctl.operations.volume_file import TarSource
-    from mesosctl.operations.volume_transfer import ImportVolume, VolumeChoice
+    from mesosctl.operations.storage.volume_file import TarSource
+    from mesosctl.operations.storage.volume_transfer import ImportVolume, VolumeChoice
 
     def show(plan: ImportPlan) -> None:
         outcome.note(volumes=[volume_document(plan.volume)] if plan.volume else [], file=source.name)

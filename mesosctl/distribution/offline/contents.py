@@ -25,8 +25,8 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.support.atomic_files import replacing
 
 FORMATS = {"apt": 1, "dnf": 2}
 """The first format that can hold the packages of each manager. A bundle gets the lowest format that it can have."""

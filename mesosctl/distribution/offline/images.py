@@ -9,9 +9,9 @@ import subprocess
 from pathlib import Path
 from typing import BinaryIO
 
-from mesosctl.atomic_files import replacing
 from mesosctl.distribution.offline.contents import BundledImage
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
+from mesosctl.support.atomic_files import replacing
 
 LAYERS = "{{.Created}} {{json .RootFS.Layers}}"
 """What `docker image inspect` prints for it is the same on every engine that has the image."""

@@ -11,16 +11,16 @@ from collections.abc import Iterable, Iterator
 
 from mesosctl.clients.answers import RouteAnswer
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.secrets import old_values
-from mesosctl.marathon_model.acme_names import may_order
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
-from mesosctl.marathon_model.answers.status import AppWarning, InstanceVolume, WarningCode
-from mesosctl.marathon_model.consequences import ClusterServices
-from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute
-from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
+from mesosctl.shared.marathon_model.acme_names import may_order
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.shared.marathon_model.answers.status import AppWarning, InstanceVolume, WarningCode
+from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.sections.ingress import Ingress
 

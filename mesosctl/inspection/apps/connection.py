@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING, Any
 
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inventory.find import find_inventory, find_marathon
+from mesosctl.support.frozen import frozen
 
 if TYPE_CHECKING:
     from mesosctl.clients.master import Master

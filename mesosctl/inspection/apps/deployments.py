@@ -8,8 +8,8 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.marathon import MarathonClient, absolute
 from mesosctl.errors import RefusedError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.waiting import look
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -8,11 +8,11 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.state import AppState
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.access import AppAccess, access_of
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.lookup import absolute, find, suggesting
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -18,7 +18,8 @@ import msgspec
 import yaml
 
 from mesosctl.clients.specs import definition_of, is_pod
-from mesosctl.marathon_model import (
+from mesosctl.settings.mask import HIDDEN
+from mesosctl.shared.marathon_model import (
     App,
     ModelError,
     Pod,
@@ -31,9 +32,8 @@ from mesosctl.marathon_model import (
     update_app,
     without_ignored,
 )
-from mesosctl.marathon_model import app as fields
-from mesosctl.marathon_model import app_parser as forms
-from mesosctl.mask import HIDDEN
+from mesosctl.shared.marathon_model import app as fields
+from mesosctl.shared.marathon_model import app_parser as forms
 
 Json = dict[str, Any]
 

@@ -10,11 +10,11 @@ from mesosctl.clients.answers import EventAnswer, ShownSpec, Spec, Verbatim
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import FieldChange, differences, masked
 from mesosctl.inspection.apps.lookup import absolute, find
-from mesosctl.marathon_model.answers.status import AppAnswer
+from mesosctl.shared.marathon_model.answers.status import AppAnswer
+from mesosctl.support.frozen import frozen
 
 CHANGES = ("created", "changed", "scaled", "restarted", "rolled-back")
 """The kinds of events that make a version."""

@@ -9,7 +9,7 @@ from mesosctl.clients.errors import MarathonError, Unavailable
 from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.logs import STREAMS
-from mesosctl.marathon_model.answers.jobs import RunState, RunStatus
+from mesosctl.shared.marathon_model.answers.jobs import RunState, RunStatus
 from mesosctl.transport import TransportError
 
 Write = Callable[[str, str], None]

@@ -10,7 +10,14 @@ from mesosctl.clients.jobs import JobClient
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_output import RunOutput, Write
-from mesosctl.marathon_model.answers.jobs import FinishedRun, JobStatus, MissedTimes, RunHistory, RunState, RunStatus
+from mesosctl.shared.marathon_model.answers.jobs import (
+    FinishedRun,
+    JobStatus,
+    MissedTimes,
+    RunHistory,
+    RunState,
+    RunStatus,
+)
 
 
 class ListedRun(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):

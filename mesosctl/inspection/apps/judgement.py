@@ -15,10 +15,10 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.specs import is_pod
 from mesosctl.clients.state import AppState, Instance, TaskFailure
 from mesosctl.inspection.apps.waiting import DeploymentError, Snapshot
-from mesosctl.marathon_model.answers.diagnosis import AppStatus, Symptom, SymptomKind, WaitsFor
-from mesosctl.marathon_model.answers.ports import AppPort
-from mesosctl.marathon_model.answers.release import ReleaseFailure, release_failure
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Symptom, SymptomKind, WaitsFor
+from mesosctl.shared.marathon_model.answers.ports import AppPort
+from mesosctl.shared.marathon_model.answers.release import ReleaseFailure, release_failure
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
 
 _INTERVAL, _DELAY = 60, 15
 """Marathon's defaults for the seconds between two health checks, and before the first one that an agent runs."""

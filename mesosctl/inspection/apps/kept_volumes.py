@@ -7,8 +7,8 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
-from mesosctl.marathon_model import ModelError, Pod, RunSpec, app_json, parse_app, parse_pod, pod_json
-from mesosctl.marathon_model.volume_changes import VolumeSizes, defined_sizes, shown_names, with_kept_volumes
+from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, app_json, parse_app, parse_pod, pod_json
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, shown_names, with_kept_volumes
 
 
 def keeping_volumes(marathon: MarathonClient, earlier: Spec, present: Spec) -> Spec:

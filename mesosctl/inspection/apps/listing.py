@@ -8,8 +8,8 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Document, ShownSpec, Spec
 from mesosctl.clients.marathon import STATE
 from mesosctl.clients.state import AppState, states
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

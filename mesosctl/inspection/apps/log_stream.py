@@ -7,8 +7,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.logs import FileTail, LogSource, TaskLogs, explained
+from mesosctl.support.frozen import frozen
 
 EVERY = 1.0
 """Seconds between two checks of the files and of the instances."""

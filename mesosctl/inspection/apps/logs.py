@@ -16,8 +16,8 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.sandbox import Agents, SandboxError, Tail
 from mesosctl.clients.state import AppState, Instance
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
+from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
+from mesosctl.support.frozen import frozen
 from mesosctl.transport import TransportError
 
 STREAMS = ("stdout", "stderr")

@@ -18,7 +18,7 @@ from mesosctl.clients.state import Instance, states
 from mesosctl.errors import MesosctlError, UsageError
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.model import Cluster, Role
-from mesosctl.text import host_list
+from mesosctl.support.text import host_list
 
 Row = TypeVar("Row", "AgentOverview", "TaskOverview")
 RESOURCES = ("cpus", "mem", "disk")

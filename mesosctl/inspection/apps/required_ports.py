@@ -11,8 +11,8 @@ from collections.abc import Collection, Sequence
 from mesosctl.clients.errors import Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
-from mesosctl.marathon_model.answers.ports import AppPort, PortState
-from mesosctl.polling import wait_until
+from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
+from mesosctl.support.polling import wait_until
 from mesosctl.transport import TransportError
 
 _PROBE_SECONDS = 3.0

@@ -8,8 +8,8 @@ from mesosctl.clients.errors import MarathonError, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.secrets import SecretClient
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.marathon_model import RunSpec, Violation, secret_sources
-from mesosctl.marathon_model.answers.secrets import SecretStatus
+from mesosctl.shared.marathon_model import RunSpec, Violation, secret_sources
+from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
 
 
 def list_secrets(connection: ClusterConnection) -> list[SecretStatus]:

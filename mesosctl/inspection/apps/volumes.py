@@ -10,8 +10,8 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import Holdings
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.marathon_model.answers.residents import MoveStage
 from mesosctl.model import Host
+from mesosctl.shared.marathon_model.answers.residents import MoveStage
 
 
 class Spare(StrEnum):

@@ -13,8 +13,8 @@ from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import STATE, Deployment, MarathonClient
 from mesosctl.clients.state import AppState, TaskFailure, states
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model.answers.ports import AppPort
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.shared.marathon_model.answers.ports import AppPort
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
 from mesosctl.transport import TransportError
 
 EVERY = 0.5

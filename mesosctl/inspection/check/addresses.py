@@ -8,9 +8,9 @@ from collections.abc import Iterator
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.safety_checks.network import OTHER_NETWORK, OWN_ADDRESS, binds_address, foreign_address
-from mesosctl.text import some
 
 
 def findings(view: HostView) -> Iterator[Problem]:

@@ -26,8 +26,8 @@ from mesosctl.inspection.check import (
 from mesosctl.inspection.check import host as host_checks
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
+from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
-from mesosctl.report import HostFailure
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.settle import settled

@@ -10,9 +10,9 @@ from mesosctl.model import Cluster, Hardening, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import OPERATOR
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import host_list
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import logins
-from mesosctl.text import host_list
 
 _WIDTH = 60
 """Characters of a list of names."""

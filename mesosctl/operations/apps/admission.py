@@ -18,10 +18,10 @@ from mesosctl.inspection.apps.access import services_before_verdicts
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import in_progress
 from mesosctl.inspection.apps.secrets import unavailable
-from mesosctl.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
-from mesosctl.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.problems import Problem
+from mesosctl.shared.marathon_model import ModelError, Pod, RunSpec, Setup, Violation, parse_app, parse_pod
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code, Finding, Verdict
 
 BUNDLED = "mesosctl"
 """The `buildref` of the Marathon that mesosctl ships."""
@@ -79,7 +79,7 @@ def with_lost_fields_of(definitions: Sequence[Spec], verdict: Verdict) -> Verdic
     """The verdict, with a warning for each lost field of definitions that Marathon was not asked about."""
     if not definitions:
         return verdict
-    from mesosctl.marathon_model.preview import preview
+    from mesosctl.shared.marathon_model.preview import preview
 
     mistakes = preview(change_of(definitions, force=False), stored=()).mistakes
     lost = (mistake for mistake in mistakes if mistake.code in _LOST)
@@ -125,7 +125,7 @@ def _acceptable(mistake: Finding, sources: Mapping[str, str]) -> Problem:
 
 
 def _without_the_server(connection: ClusterConnection, change: Change) -> Verdict:
-    from mesosctl.marathon_model.preview import preview
+    from mesosctl.shared.marathon_model.preview import preview
 
     marathon = connection.marathon
     setup = _setup(marathon)

@@ -9,8 +9,8 @@ from contextlib import suppress
 from urllib.parse import quote, unquote
 
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.support.frozen import frozen
 from mesosctl.transport.http import HttpServer
 
 _MARATHON_PATH = re.compile(r"/v[012](/|$)|/(ping|metrics|logging)/?$")

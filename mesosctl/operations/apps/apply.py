@@ -12,10 +12,8 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.definitions.files import Definition, files_in, read, with_own_id
 from mesosctl.definitions.jobs import split_jobs
 from mesosctl.errors import UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import differences
-from mesosctl.marathon_model import absolute
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.jobs import ApplyJobs, JobsPlan
@@ -23,6 +21,8 @@ from mesosctl.operations.apps.plans import ChangeKind, SpecChange, compared, los
 from mesosctl.operations.apps.release import AppsRelease
 from mesosctl.operations.apps.release_plan import DesiredTree, ReleasePlan, completed, creation, is_below
 from mesosctl.operations.apps.tracking import WaitOptions
+from mesosctl.shared.marathon_model import absolute
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

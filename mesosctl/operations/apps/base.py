@@ -11,8 +11,8 @@ from collections.abc import Callable
 from typing import Generic, TypeVar
 
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

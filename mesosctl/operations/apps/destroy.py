@@ -7,15 +7,15 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.deployments import never_started
 from mesosctl.inspection.apps.lookup import absolute, find
-from mesosctl.marathon_model.answers.verdict import Change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, losses_of
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.verdict import Change
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -23,12 +23,12 @@ from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inspection.apps.waiting import EVERY, DeploymentError
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain_plan import Move, Moves
-from mesosctl.polling import wait_until
-from mesosctl.private_files import state_folder, write_private
-from mesosctl.text import plural
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import plural
 from mesosctl.transport import TransportError
 
 Workloads = Mapping[str, Workload]

@@ -10,7 +10,7 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
-from mesosctl.text import host_list
+from mesosctl.support.text import host_list
 
 
 @dataclass(frozen=True, slots=True)

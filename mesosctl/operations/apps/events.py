@@ -6,13 +6,13 @@ from collections.abc import Callable, Mapping
 from enum import StrEnum
 
 from mesosctl.clients.state import AppState
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.access import AppAccess
 from mesosctl.inspection.apps.logs import LogExcerpt
 from mesosctl.inspection.apps.waiting import Snapshot
-from mesosctl.marathon_model.answers.status import WarningCode
 from mesosctl.operations.apps.jobs import JobApplied
 from mesosctl.operations.apps.secret_undo import SecretRollback
+from mesosctl.shared.marathon_model.answers.status import WarningCode
+from mesosctl.support.frozen import frozen
 
 
 class RollbackResult(StrEnum):

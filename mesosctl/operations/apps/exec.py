@@ -15,10 +15,10 @@ from mesosctl.clients.task_session import (
     choose_instance,
     choose_task,
 )
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.model.distribution import Capability
+from mesosctl.support.frozen import frozen
 
 __all__ = ["SHELL", "CannotRunError", "ExecTarget", "exec_target"]
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 
 from mesosctl.clients import specs
 from mesosctl.clients.state import Instance
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

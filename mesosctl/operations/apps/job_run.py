@@ -10,11 +10,11 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.jobs import JobClient
 from mesosctl.definitions.jobs import one_off
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.job_output import RunOutput, Write
-from mesosctl.marathon_model.answers.jobs import RunStatus
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
+from mesosctl.shared.marathon_model.answers.jobs import RunStatus
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

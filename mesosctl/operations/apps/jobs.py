@@ -11,14 +11,14 @@ from mesosctl.clients.errors import InvalidDefinition
 from mesosctl.clients.jobs import JobClient
 from mesosctl.definitions.files import Definition, Json, file_warnings
 from mesosctl.errors import RefusedError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import masked_diff
-from mesosctl.marathon_model.answers.jobs import JobStatus
-from mesosctl.marathon_model.answers.verdict import Change, Verdict
 from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
-from mesosctl.text import plural
+from mesosctl.shared.marathon_model.answers.jobs import JobStatus
+from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 
 
 @frozen(kw_only=True)

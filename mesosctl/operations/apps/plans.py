@@ -10,13 +10,13 @@ from typing import TypeVar
 from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.trash import Holdings
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.diff import diff, differences
-from mesosctl.marathon_model.answers.verdict import Change, Verdict
 from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.base import MarathonPlan
+from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.support.frozen import frozen
 
 
 class ChangeKind(StrEnum):

@@ -13,7 +13,6 @@ from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_kept_now
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
-from mesosctl.marathon_model.answers.ports import PORT_CLOSED
 from mesosctl.operations.apps.admission import data_risks, known_unserved, lost_fields
 from mesosctl.operations.apps.events import (
     Advice,
@@ -30,6 +29,7 @@ from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import ReleasePlan
 from mesosctl.operations.apps.release_requests import ReleaseRequests, is_uncertain, patiently
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
 
 _RESULTS = {
     RollbackResult.RESTORED: "is rolled back",

@@ -13,15 +13,15 @@ from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.definitions.files import Definition, file_warnings
 from mesosctl.errors import RefusedError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.secrets import old_values
-from mesosctl.marathon_model import absolute, parent
-from mesosctl.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
 from mesosctl.operations.apps import admission
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted
 from mesosctl.operations.apps.secret_undo import SecretUndo
 from mesosctl.operations.apps.trashed_data import TrashedData
+from mesosctl.shared.marathon_model import absolute, parent
+from mesosctl.shared.marathon_model.answers.verdict import Change, GainedAndLost, Verdict
+from mesosctl.support.frozen import frozen
 
 _KINDS = {"app": "an app", "pod": "a pod", "group": "a group"}
 

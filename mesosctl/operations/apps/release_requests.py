@@ -24,7 +24,7 @@ from mesosctl.inspection.apps.waiting import WaitGoal, snapshots
 from mesosctl.operations.apps.events import RollbackResult
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.release_plan import GroupChange, ReleasePlan
-from mesosctl.polling import retry
+from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
 
 LEADER_SECONDS = 60.0

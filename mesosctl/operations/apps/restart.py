@@ -11,12 +11,10 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import has_unservable_labels
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, WaitGoal
-from mesosctl.marathon_model.answers.verdict import Change
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import (
     AppEvent,
@@ -32,6 +30,8 @@ from mesosctl.operations.apps.release import completed_rollback, incomplete_roll
 from mesosctl.operations.apps.release_requests import patiently
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretRollback, SecretUndo
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.verdict import Change
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -11,7 +11,7 @@ from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import AppState
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection.apps.waiting import look
-from mesosctl.text import SHOWN, plural
+from mesosctl.support.text import SHOWN, plural
 from mesosctl.transport import TransportError
 
 APPS_SECONDS = 600

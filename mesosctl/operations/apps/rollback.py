@@ -11,19 +11,19 @@ from mesosctl.clients.answers import DeploymentAnswer
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.marathon import Deployment, MarathonClient
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps import deployments
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.history import VersionHistory
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.kept_volumes import describe_kept, keeping_volumes
 from mesosctl.inspection.apps.lookup import absolute, find
-from mesosctl.marathon_model.answers.verdict import Code
 from mesosctl.operations.apps.admission import change_of, known_unserved
 from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

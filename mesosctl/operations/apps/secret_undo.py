@@ -13,9 +13,9 @@ from enum import StrEnum
 from mesosctl.clients.errors import Exists, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.secrets import SecretClient
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.secrets import visible_secrets
-from mesosctl.marathon_model.answers.secrets import SecretStatus
+from mesosctl.shared.marathon_model.answers.secrets import SecretStatus
+from mesosctl.support.frozen import frozen
 
 
 class SecretFate(StrEnum):

@@ -8,10 +8,10 @@ from typing import Literal, Never
 from mesosctl.clients.errors import NotFound
 from mesosctl.clients.secrets import SecretClient
 from mesosctl.errors import RefusedError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
-from mesosctl.marathon_model.answers.secrets import PreviousValue, SecretStatus
 from mesosctl.operations.apps.base import MarathonOperation, MarathonPlan
+from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, SecretStatus
+from mesosctl.support.frozen import frozen
 
 NoEvents = Callable[[Never], None]
 

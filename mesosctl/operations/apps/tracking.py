@@ -8,15 +8,11 @@ from dataclasses import replace
 from mesosctl.clients.answers import Spec
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.access import access_of
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.required_ports import RequiredPorts
 from mesosctl.inspection.apps.waiting import DeploymentError, DeploymentReplaced, Snapshot, WaitGoal, snapshots
-from mesosctl.marathon_model.answers.release import PATIENCE
-from mesosctl.marathon_model.answers.status import AppWarning
-from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.operations.apps.events import (
     Advice,
     AppReport,
@@ -30,6 +26,10 @@ from mesosctl.operations.apps.events import (
     WatchBegan,
     WatchEnded,
 )
+from mesosctl.shared.marathon_model.answers.release import PATIENCE
+from mesosctl.shared.marathon_model.answers.status import AppWarning
+from mesosctl.shared.marathon_model.answers.verdict import Finding
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

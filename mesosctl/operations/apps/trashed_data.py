@@ -11,11 +11,11 @@ from mesosctl.clients.placement import allowed_hostnames
 from mesosctl.clients.trash import StoredVolume, id_prefix
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.kept_volumes import volume_names
-from mesosctl.marathon_model.answers.verdict import Finding
 from mesosctl.model import Role
 from mesosctl.operations.apps.plans import SpecChange
+from mesosctl.shared.marathon_model.answers.verdict import Finding
+from mesosctl.support.text import duration
 from mesosctl.tasks.common import agent_hostname
-from mesosctl.text import duration
 
 WAITING_DATA = "waiting-data"
 

@@ -9,7 +9,6 @@ from mesosctl.clients import specs
 from mesosctl.clients.answers import Spec
 from mesosctl.definitions.edit import changed, completed, is_assignment
 from mesosctl.errors import MesosctlError, UsageError
-from mesosctl.frozen import frozen
 from mesosctl.inspection.apps.connection import ClusterConnection
 from mesosctl.inspection.apps.judgement import ReleaseFailed
 from mesosctl.inspection.apps.lookup import find
@@ -18,6 +17,7 @@ from mesosctl.operations.apps.base import MarathonOperation
 from mesosctl.operations.apps.events import AppEvent, AppsOutcome, EmitAppEvent, Reached
 from mesosctl.operations.apps.plans import AppsPlan, ChangeKind, SpecChange, admitted, compared
 from mesosctl.operations.apps.tracking import DeploymentTracker, WaitOptions
+from mesosctl.support.frozen import frozen
 
 
 @frozen(kw_only=True)

@@ -15,8 +15,8 @@ from mesosctl.clients.master import Agent
 from mesosctl.clients.placement import allowed_agents, lacking
 from mesosctl.clients.workloads import Workload
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
-from mesosctl.text import host_list
+from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
+from mesosctl.support.text import host_list
 
 
 class LossCause(StrEnum):

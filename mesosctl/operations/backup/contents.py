@@ -11,11 +11,11 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.atomic_files import replacing
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Secret
+from mesosctl.model.private_files import PRIVATE
 from mesosctl.operations.backup import sealed
-from mesosctl.private_files import PRIVATE
+from mesosctl.support.atomic_files import replacing
 
 
 class BackupFile(msgspec.Struct, frozen=True):

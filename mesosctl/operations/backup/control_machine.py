@@ -23,7 +23,9 @@ from mesosctl.engine.lock import LocalLock, owner
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.inventory.load import Loaded, read_bytes
 from mesosctl.model import Cluster
+from mesosctl.model.private_files import keep_copy, state_folder, write_private
 from mesosctl.model.record import read_cached
+from mesosctl.model.report import new_run_id
 from mesosctl.model.secret_keys import format_keys, merge_keys, parse_keys
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.model.users import Users, format_users, merge_users, parse_users
@@ -31,11 +33,9 @@ from mesosctl.model.vault import Vault
 from mesosctl.operations.backup import revisions
 from mesosctl.operations.backup.contents import BackupFile, Contents, Data
 from mesosctl.operations.backup.revisions import Revision
-from mesosctl.private_files import keep_copy, state_folder, write_private
-from mesosctl.report import new_run_id
 from mesosctl.security import users, vault, vault_merge
+from mesosctl.support.text import plural, some
 from mesosctl.tasks.ssh_keys import key_of
-from mesosctl.text import plural, some
 
 MAX_FILE = 1024 * 1024
 """Bytes of a file that the inventory names: secrets, keys and certificates are smaller."""

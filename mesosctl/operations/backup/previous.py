@@ -20,7 +20,7 @@ from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import contents, sealed, trees
 from mesosctl.operations.backup.contents import Contents
 from mesosctl.security import vault
-from mesosctl.text import some
+from mesosctl.support.text import some
 
 SUFFIX = ".kept-"
 

@@ -8,11 +8,11 @@ from mesosctl.model import Cluster, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.model.secret_keys import FILE, SecretKeys, parse_keys
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import secret_key_file
+from mesosctl.operations.access import secret_key_file
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Contents, Data
 from mesosctl.operations.context import Context
-from mesosctl.operations.recovery_steps import run_steps
+from mesosctl.operations.recovery.recovery_steps import run_steps
 from mesosctl.tasks import Stage
 from mesosctl.tasks.marathon.secret_keys import are_used, resources
 

@@ -15,7 +15,6 @@ from mesosctl.clients.marathon import absolute
 from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.model import Host, Secret
 from mesosctl.operations.backup import instances, previous
 from mesosctl.operations.backup.contents import Contents, SavedVolume
@@ -23,7 +22,7 @@ from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.sealed import Streams, Writer
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
-from mesosctl.operations.volume_data import (
+from mesosctl.operations.storage.volume_data import (
     Meter,
     await_volume,
     counted,
@@ -32,10 +31,11 @@ from mesosctl.operations.volume_data import (
     require_filling,
     unmetered,
 )
-from mesosctl.operations.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
-from mesosctl.operations.volumes import measured_holdings
-from mesosctl.polling import retry
-from mesosctl.text import some
+from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
+from mesosctl.operations.storage.volumes import measured_holdings
+from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.support.polling import retry
+from mesosctl.support.text import some
 from mesosctl.transport import TransportError
 
 PLACING_SECONDS = 60.0

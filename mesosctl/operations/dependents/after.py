@@ -13,15 +13,15 @@ from typing import NamedTuple
 from mesosctl.clients import workloads
 from mesosctl.clients.answers import ShownSpec, decoded
 from mesosctl.errors import MesosctlError
-from mesosctl.marathon_model.answers.diagnosis import AppStatus, Diagnosis
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlState
-from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.model import Host, Role
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import listing
 from mesosctl.operations.dependents.listing import Listing
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlState
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
+from mesosctl.support.text import SHOWN, plural, some
 from mesosctl.tasks.mesos.service import AGENT
-from mesosctl.text import SHOWN, plural, some
 
 SETTLE_SECONDS = 180.0
 """How long apps may take to work again: a leader may have to be elected, and tasks replaced."""

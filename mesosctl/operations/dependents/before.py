@@ -15,13 +15,14 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from mesosctl.facts import Facts
-from mesosctl.marathon_model.answers.serving import UrlState
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents.listing import Json, Listing
 from mesosctl.operations.hooks import CONFIGURE
 from mesosctl.problems import Problem
+from mesosctl.shared.marathon_model.answers.serving import UrlState
+from mesosctl.support.text import host_list
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.ingress.component import COMPONENT as INGRESS
 from mesosctl.tasks.marathon import secret_keys
@@ -30,7 +31,6 @@ from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.tasks.mesos.service import AGENT
 from mesosctl.tasks.names.component import COMPONENT as NAMES
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.text import host_list
 
 LOST_SECRETS, LOST_NAMES, LOST_URLS = "lost-secrets", "lost-names", "lost-urls"
 LOST_HOST, LOST_OWNER, LOST_AUTHORITY = "lost-host", "lost-owner", "lost-authority"

@@ -15,9 +15,9 @@ from mesosctl.model import Cluster, Host
 from mesosctl.operations.upgrade import package_versions
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Updates
+from mesosctl.support.text import some
 from mesosctl.tasks.proxy_url import environment
 from mesosctl.templates.filters import sh
-from mesosctl.text import some
 
 REQUESTED = "/run/mesosctl-reboot-requested"
 """Exists from the start of `mesosctl reboot` until the host has rebooted, which empties /run."""

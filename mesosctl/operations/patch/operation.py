@@ -11,14 +11,14 @@ from mesosctl.inspection import status
 from mesosctl.model import Host, Role
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context, expect
-from mesosctl.operations.drain import TIMEOUT
+from mesosctl.operations.hosts.drain import TIMEOUT
 from mesosctl.operations.patch import batches, needs, planning, turn
 from mesosctl.operations.patch.batches import Occupancy
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems import Problem
+from mesosctl.support.text import host_list, plural
 from mesosctl.tasks.status import HostStatus
-from mesosctl.text import host_list, plural
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

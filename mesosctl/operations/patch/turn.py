@@ -13,14 +13,14 @@ from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.inspection import status
 from mesosctl.model import Host, Role
-from mesosctl.operations import drain
 from mesosctl.operations.context import Context, expect
+from mesosctl.operations.hosts import drain
 from mesosctl.operations.patch import needs
 from mesosctl.operations.patch.planning import Turn
-from mesosctl.polling import wait_until
 from mesosctl.resources.program import APPLY, STATE_DIR
 from mesosctl.resources.types import Command
-from mesosctl.text import host_list
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import host_list
 
 POLL = 1.0
 STOPPED = "the remaining hosts were not changed. Fix this, then run the same command again"

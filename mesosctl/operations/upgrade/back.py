@@ -9,21 +9,21 @@ from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role, TaskLimits
+from mesosctl.operations.access.users import STEP as USERS_STEP
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import listing
-from mesosctl.operations.services import stop_step
+from mesosctl.operations.setup.services import stop_step
 from mesosctl.operations.upgrade import canary, new_fields
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.operations.users import STEP as USERS_STEP
 from mesosctl.resources.program import Mode
+from mesosctl.support.text import host_list
 from mesosctl.tasks.component import Component
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import HostStatus
-from mesosctl.text import host_list
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,14 +8,14 @@ from dataclasses import dataclass, replace
 from mesosctl.engine.step import Step
 from mesosctl.inspection import status
 from mesosctl.model import Host
+from mesosctl.model.report import HostFailure, Report, Status
 from mesosctl.operations.base import Outcome
 from mesosctl.operations.context import Context
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.polling import wait_until
-from mesosctl.report import HostFailure, Report, Status
 from mesosctl.resources.program import APPLY, Mode
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import host_list
 from mesosctl.tasks.status import HostStatus
-from mesosctl.text import host_list
 
 SETTLE = 180
 """Seconds until the services of an upgraded host do the same work as before. Leaders may change meanwhile."""

@@ -10,8 +10,8 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import MesosPackages, MesosTarball
 from mesosctl.operations.upgrade.package_versions import PackageVersion, Versions, named
+from mesosctl.support.text import host_list
 from mesosctl.tasks.zookeeper.package import PACKAGE, PINNED_VERSION
-from mesosctl.text import host_list
 
 MESOS, ZOOKEEPER = "mesos", "zookeeper"
 

@@ -7,13 +7,13 @@ from dataclasses import dataclass
 
 from mesosctl.engine.failure_causes import advised_for
 from mesosctl.model import Host
-from mesosctl.operations import agent_logins
+from mesosctl.model.report import Report, Status
+from mesosctl.operations.access import agent_logins
 from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun, Precondition, planned
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.upgrade import canary, choice, package_versions
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.report import Report, Status
 from mesosctl.resources.program import APPLY, Mode
 from mesosctl.tasks import identity
 from mesosctl.tasks.mesos.releases import outdated

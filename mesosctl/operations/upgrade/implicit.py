@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host
 from mesosctl.model.distribution import MesosTarball
+from mesosctl.model.report import Report, Status
 from mesosctl.operations.context import Context
 from mesosctl.operations.preconditions import spare_voter
 from mesosctl.operations.upgrade import canary
 from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.report import Report, Status
 from mesosctl.tasks.mesos import configuration, logins, security
 from mesosctl.tasks.mesos.package import CURRENT, MARATHON_RELEASE
 from mesosctl.tasks.status import HostStatus

@@ -7,9 +7,9 @@ from collections.abc import Collection, Iterator, Sequence
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
-from mesosctl.marathon_model.answers.residents import Resident
-from mesosctl.marathon_model.names import is_shortened
 from mesosctl.operations.dependents.listing import Json, Listing
+from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.shared.marathon_model.names import is_shortened
 
 
 class _Feature(NamedTuple):

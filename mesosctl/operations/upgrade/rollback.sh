@@ -22,9 +22,15 @@ trust() {
 
 # is_new MODULE: whether the bundled runtime in use has this module, and the previous one does not.
 is_new() {
-	_module="lib/mesosctl/lib/python*/site-packages/mesosctl/$1"
-	# shellcheck disable=SC2086 # a pattern
-	ls "$release"/$_module >/dev/null 2>&1 && ! ls "${release%/*}/$(readlink "$former_release")"/$_module >/dev/null 2>&1
+	has_module "$release" "$1" && ! has_module "${release%/*}/$(readlink "$former_release")" "$1"
+}
+
+# has_module RELEASE MODULE. Before 0.5, the modules of shared/ lay directly in the package.
+has_module() {
+	for _package in "$1"/lib/mesosctl/lib/python*/site-packages/mesosctl; do
+		if [ -e "$_package/$2" ] || [ -e "$_package/${2#shared/}" ]; then return 0; fi
+	done
+	return 1
 }
 if [ -f "$S/former/paths" ]; then
 	tell kept "$(readlink "$former_release")"

@@ -48,19 +48,19 @@ MONITORING = tasks.stage("monitoring")
 FEATURES = {
     "trash": "runtime/agent/trash.py",
     "task_limits": "runtime/agent/image_pruning.py",
-    "fields": "marathon_model/field_table.py",
-    "jobs": "marathon_model/job.py",
+    "fields": "shared/marathon_model/field_table.py",
+    "jobs": "shared/marathon_model/job.py",
     "ingress": "runtime/ingress/controller.py",
     "names": "runtime/names/controller.py",
     "alerts": "runtime/marathon/api/alert_metrics.py",
-    "users": "logins.py",
-    "limits": "limits.py",
+    "users": "shared/logins.py",
+    "limits": "shared/limits.py",
     "serving": "runtime/marathon/core/serving.py",
     "container_proxy": "runtime/agent/container_proxy.py",
     "ingress_policy": "runtime/ingress/proofs.py",
     "hostnames": "runtime/marathon/core/resident_containers.py",
-    "moves": "marathon_model/answers/residents.py",
-    "resizing": "marathon_model/volume_changes.py",
+    "moves": "shared/marathon_model/answers/residents.py",
+    "resizing": "shared/marathon_model/volume_changes.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from enum import Enum
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 class IdKind(Enum):

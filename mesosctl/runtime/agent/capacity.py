@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from mesosctl.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.runtime.agent.records import ExecutorRecord
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.resources.amounts import Amount, covers, scalar_text
+from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
 
 _IN_MEGABYTES = ("mem", "disk")
 

@@ -23,7 +23,6 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.core import Agent
 from mesosctl.runtime.agent.disk_usage import used_bytes
@@ -38,6 +37,7 @@ from mesosctl.runtime.http.common_endpoints import view_route
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 
 Json = dict[str, Any]
 T = TypeVar("T")

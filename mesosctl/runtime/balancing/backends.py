@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 ServerSlot = tuple[str, int] | None
 """The address of a task, or None if the slot is free."""

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Sequence
 
-from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend, ServerSlot
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _FEWEST_SLOTS, _MOST_SPARE_SLOTS = 8, 256
 

@@ -11,10 +11,10 @@ from typing import Generic, TypeVar
 
 import msgspec
 
-from mesosctl.limits import InputLimit, ServerLimits, parse_limits
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.basics import DomainInfo
 from mesosctl.runtime.protocol.codec import decode, encode
+from mesosctl.shared.limits import InputLimit, ServerLimits, parse_limits
 
 T = TypeVar("T")
 

@@ -11,8 +11,6 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, ClassVar
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model.field_table import MARATHON_LIMITS
 from mesosctl.runtime.flags.base import (
     ZK_LOGINS,
     Declaration,
@@ -26,6 +24,8 @@ from mesosctl.runtime.flags.base import (
     unsupported,
 )
 from mesosctl.runtime.flags.kinds import INTEGER, NUMBER, PATH, SWITCH, TEXT, ZOOKEEPER, choice, limits_of
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model.field_table import MARATHON_LIMITS
 
 ENVIRONMENT_PREFIX = "MARATHON_"
 _FOREIGN_PREFIX = "MARATHON_APP_"

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import ClassVar
 
-from mesosctl.limits import ServerLimits
-from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.flags.base import ZK_LOGINS, IgnoredFlag, flag, harmless, optional, unsupported
 from mesosctl.runtime.flags.kinds import (
@@ -25,6 +23,8 @@ from mesosctl.runtime.flags.kinds import (
 )
 from mesosctl.runtime.flags.mesos import ACCEPTED_BY_BOTH, NO_MODULES, MesosFlags
 from mesosctl.runtime.protocol.basics import DomainInfo
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.master_limits import MASTER_LIMITS
 
 _ACCEPTED = {
     **ACCEPTED_BY_BOTH,

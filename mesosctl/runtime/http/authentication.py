@@ -16,7 +16,6 @@ from typing import Protocol
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
-from mesosctl.logins import LoginEntry
 from mesosctl.runtime.authorization import ANYTHING, Acls, Permit
 from mesosctl.runtime.http import delegation
 from mesosctl.runtime.http.answers import text_response
@@ -26,6 +25,7 @@ from mesosctl.runtime.http.logins import Logins, set_login
 from mesosctl.runtime.http.public import PUBLIC
 from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.rights import VIEWS, may_use
+from mesosctl.shared.logins import LoginEntry
 
 log = logging.getLogger(__name__)
 

@@ -13,7 +13,7 @@ from base64 import urlsafe_b64decode, urlsafe_b64encode
 
 import msgspec
 
-from mesosctl.logins import LoginEntry
+from mesosctl.shared.logins import LoginEntry
 
 SCHEME = "Delegated"
 VALID_SECONDS = 300.0

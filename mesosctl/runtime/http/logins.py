@@ -15,10 +15,10 @@ from weakref import WeakValueDictionary
 from aiohttp import hdrs, web
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry, is_slow, parse_logins, verify_password
 from mesosctl.runtime.http.audit import identify
 from mesosctl.runtime.http.connections import trust
 from mesosctl.runtime.http.credentials import Secrets
+from mesosctl.shared.logins import LoginEntry, is_slow, parse_logins, verify_password
 
 log = logging.getLogger(__name__)
 

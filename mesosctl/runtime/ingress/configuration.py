@@ -15,14 +15,14 @@ import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from mesosctl.marathon_model.answers.serving import route_key
-from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.balancing.haproxy import connection_limit
 from mesosctl.runtime.ingress.certificate_list import LIST_FILE
 from mesosctl.runtime.ingress.plan import WebPorts
 from mesosctl.runtime.ingress.proofs import PROBE_HEADER, ROUTE_HEADER, ProbeDepth
 from mesosctl.runtime.ingress.settings import IngressPolicy, IngressSettings
+from mesosctl.shared.marathon_model.answers.serving import route_key
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _KEEP_IDLE = "  option idle-close-on-response"
 """With it, a reload does not close a connection on which a client is about to send a request."""

@@ -21,8 +21,6 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import REPORT_SECONDS
-from mesosctl.marathon_model.deployment_groups import access_of, members
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, HaproxyError
 from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
@@ -41,6 +39,8 @@ from mesosctl.runtime.ingress.planner import Planner
 from mesosctl.runtime.ingress.reachability import TaskAddress
 from mesosctl.runtime.ingress.reporter import IngressReporter
 from mesosctl.runtime.ingress.settings import read_identity, read_settings
+from mesosctl.shared.marathon_model.answers.serving import REPORT_SECONDS
+from mesosctl.shared.marathon_model.deployment_groups import access_of, members
 
 log = logging.getLogger(__name__)
 

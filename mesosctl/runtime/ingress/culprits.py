@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Sequence
 from typing import TypeVar
 
-from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.ingress import certificate_list
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice, ServerCertificate
 from mesosctl.runtime.ingress.plan import ProxyPlan
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 Part = TypeVar("Part")
 Objection = Callable[[CertificateChoice, Sequence[ProxyBackend]], Awaitable[str]]

@@ -14,13 +14,13 @@ from typing import NamedTuple
 import aiohttp
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import RouteRevision, route_key
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.ingress.settings import IngressSettings
+from mesosctl.shared.marathon_model.answers.serving import RouteRevision, route_key
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 log = logging.getLogger(__name__)
 

@@ -7,14 +7,14 @@ from collections.abc import Collection, Iterator, Mapping
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.ingress.certificate_list import is_address
 from mesosctl.runtime.ingress.plan import ProxyPlan
 from mesosctl.runtime.ingress.proofs import Disproof, ServedName, ServedNames, disprove_route
 from mesosctl.runtime.ingress.reachability import TaskAddress, TaskContact, contact_error
 from mesosctl.runtime.ingress.settings import IngressIdentity
 from mesosctl.runtime.ingress.trials import Trials
+from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, UrlReason, route_key
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 _LONGEST_MESSAGE = 400
 

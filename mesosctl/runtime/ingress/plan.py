@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from mesosctl.marathon_model.answers.serving import RouteFault, route_key
-from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend
 from mesosctl.runtime.ingress.certificate_list import CertificateChoice
 from mesosctl.runtime.ingress.feed import FedRoutes
 from mesosctl.runtime.ingress.settings import IngressSettings
+from mesosctl.shared.marathon_model.answers.serving import RouteFault, route_key
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 
 class WebPorts(NamedTuple):

@@ -8,9 +8,6 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import RouteFault, UrlReason, route_key
-from mesosctl.marathon_model.deployment_groups import GroupMember, members
-from mesosctl.marathon_model.ingress import IngressRoute
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.slots import assign_slots
 from mesosctl.runtime.ingress import certificate_list, listeners
@@ -18,6 +15,9 @@ from mesosctl.runtime.ingress.certificate_list import CertificateChoice, ServerC
 from mesosctl.runtime.ingress.feed import FedRoutes
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
 from mesosctl.runtime.ingress.settings import AcmeSettings, IngressSettings
+from mesosctl.shared.marathon_model.answers.serving import RouteFault, UrlReason, route_key
+from mesosctl.shared.marathon_model.deployment_groups import GroupMember, members
+from mesosctl.shared.marathon_model.ingress import IngressRoute
 
 _replace = msgspec.structs.replace
 

@@ -16,8 +16,8 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import route_key
 from mesosctl.runtime.ingress.plan import ProxyPlan, WebPorts
+from mesosctl.shared.marathon_model.answers.serving import route_key
 
 SERVED_FILE = "served.json"
 PROBE_HEADER, ROUTE_HEADER = "mesosctl-probe", "mesosctl-route"

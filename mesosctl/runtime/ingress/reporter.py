@@ -9,8 +9,8 @@ import logging
 import aiohttp
 import msgspec
 
-from mesosctl.marathon_model.answers.serving import REPORT_SECONDS, IngressReport
 from mesosctl.runtime.balancing.follower import MarathonFollower
+from mesosctl.shared.marathon_model.answers.serving import REPORT_SECONDS, IngressReport
 
 log = logging.getLogger(__name__)
 

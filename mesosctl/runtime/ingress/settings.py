@@ -7,9 +7,9 @@ from pathlib import Path
 
 import msgspec
 
-from mesosctl.marathon_model.acme_names import may_order
-from mesosctl.marathon_model.ingress import IngressFacts
 from mesosctl.runtime.ingress import listeners
+from mesosctl.shared.marathon_model.acme_names import may_order
+from mesosctl.shared.marathon_model.ingress import IngressFacts
 
 
 class AcmeSettings(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):

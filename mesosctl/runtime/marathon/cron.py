@@ -13,10 +13,10 @@ from zoneinfo import ZoneInfo
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import Violation
-from mesosctl.marathon_model.answers.verdict import Code
-from mesosctl.marathon_model.job import JobSchedule
 from mesosctl.runtime.marathon.cron_readings import other_readings, zone_reading
+from mesosctl.shared.marathon_model import Violation
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.job import JobSchedule
 
 _FIELDS = 5
 _LONGEST = 1000

@@ -11,8 +11,8 @@ from typing import Any, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, Group, Pod, app_json, group_json, pod_json, run_specs, version_text
 from mesosctl.runtime.http.pieces import in_turns
+from mesosctl.shared.marathon_model import App, Group, Pod, app_json, group_json, pod_json, run_specs, version_text
 
 log = logging.getLogger(__name__)
 Event = dict[str, Any]

@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, RunSpec, run_specs
 from mesosctl.runtime import needed_images
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.archive import Archive
+from mesosctl.shared.marathon_model import Pod, RunSpec, run_specs
 
 
 class NeededImages:

@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import Setup
 from mesosctl.runtime import agent_news, needed_images
 from mesosctl.runtime.marathon.task_users import TaskUsers
 from mesosctl.runtime.protocol.basics import Credential, FrameworkID, Labels
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model import Setup
 
 if TYPE_CHECKING:
     from mesosctl.runtime.flags.marathon import MarathonFlags

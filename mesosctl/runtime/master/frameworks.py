@@ -6,7 +6,6 @@ import logging
 
 import msgspec
 
-from mesosctl.master_limits import FRAMEWORKS
 from mesosctl.runtime import agent_news, agent_protocol, probe_names
 from mesosctl.runtime.master.actions import (
     CloseScheduler,
@@ -32,6 +31,7 @@ from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.scheduler import Call, Event, OfferConstraints
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.master_limits import FRAMEWORKS
 
 log = logging.getLogger(__name__)
 

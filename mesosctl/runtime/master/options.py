@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 import msgspec
 
-from mesosctl.limits import ServerLimits
 from mesosctl.runtime.authorization import Acls
 from mesosctl.runtime.master.allocator import AllocatorOptions
 from mesosctl.runtime.protocol.basics import RateLimits
 from mesosctl.runtime.protocol.cluster import MasterInfo
+from mesosctl.shared.limits import ServerLimits
 
 
 class MasterOptions(msgspec.Struct, frozen=True):

@@ -11,7 +11,6 @@ import uuid
 
 from msgspec.structs import replace
 
-from mesosctl.limits import ServerLimits
 from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.coordination.address import parse_zookeeper, with_logins
 from mesosctl.runtime.coordination.detection import ip_number
@@ -37,6 +36,7 @@ from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.server_address import ServerAddress
 from mesosctl.runtime.tls import tls
 from mesosctl.runtime.version import VERSION
+from mesosctl.shared.limits import ServerLimits
 
 PROGRAM = "mesos-master"
 COLLECT_AFTER = 50_000

@@ -16,9 +16,6 @@ from typing import NoReturn
 
 import msgspec
 
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
-from mesosctl.marathon_model.names import VIP_DOMAIN, NamedApp
-from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
 from mesosctl.runtime.balancing.haproxy import STOP_SECONDS, HaproxyError
 from mesosctl.runtime.balancing.state_files import STATUS_FILE, StatusWriter
 from mesosctl.runtime.names import namespaces, records, resolv_conf, systemd_resolved, unbound
@@ -28,6 +25,9 @@ from mesosctl.runtime.names.network_watch import NetworkWatch
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.unbound import CONFIGURATION, Unbound, UnboundError
 from mesosctl.runtime.names.vips import VipBalancer, assign_addresses, probe_address
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
+from mesosctl.shared.marathon_model.names import VIP_DOMAIN, NamedApp
+from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrouble
 
 log = logging.getLogger(__name__)
 

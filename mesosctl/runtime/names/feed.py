@@ -15,13 +15,13 @@ from pathlib import Path
 import aiohttp
 import msgspec
 
-from mesosctl.marathon_model.ingress import PortNumber
-from mesosctl.marathon_model.names import NamedApp, NamesAnswer, RelativeName
 from mesosctl.runtime.atomic_files import write_atomically
 from mesosctl.runtime.balancing.backends import usable
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from mesosctl.runtime.balancing.state_files import read_stored
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.ingress import PortNumber
+from mesosctl.shared.marathon_model.names import NamedApp, NamesAnswer, RelativeName
 
 _RETRY_SECONDS = 0.5
 _LOOKUP_SECONDS = 60.0

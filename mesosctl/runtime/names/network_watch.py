@@ -8,10 +8,10 @@ import os
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
-from mesosctl.marathon_model.names_trouble import NamesFinding, NamesTrouble
 from mesosctl.runtime.names import probes, systemd_resolved
 from mesosctl.runtime.names.probes import ContainerReach
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.names_trouble import NamesFinding, NamesTrouble
 
 log = logging.getLogger(__name__)
 

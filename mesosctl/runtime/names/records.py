@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
-from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
-from mesosctl.marathon_model.names_trouble import PROBE_NAME
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
+from mesosctl.shared.marathon_model.names_trouble import PROBE_NAME
 
 ZONES = ("mesos", "l4lb.thisdcos.directory")
 TTL = 1

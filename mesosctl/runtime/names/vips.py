@@ -14,11 +14,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import NamedTuple
 
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.balancing.backends import ProxyBackend, backend_name
 from mesosctl.runtime.balancing.haproxy import Haproxy, connection_limit
 from mesosctl.runtime.balancing.slots import assign_slots, failed_slots, slot_commands
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 
 
 class VipListener(NamedTuple):

@@ -6,14 +6,14 @@ import time
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural, printable
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.sections.ingress import Acme, Ingress
-from mesosctl.text import plural, printable
 
 PACKAGE = "dehydrated"
 CAUSE = "acme"

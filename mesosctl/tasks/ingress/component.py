@@ -7,10 +7,11 @@ from collections.abc import Iterator, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Directory, FileReverted, Resource
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import host_list, plural, printable
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
@@ -18,7 +19,6 @@ from mesosctl.tasks.ingress import acme, service
 from mesosctl.tasks.ingress.acme import AcmeCertificate
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
-from mesosctl.text import host_list, plural, printable
 
 PORT_IN_USE = "service-port-in-use"
 _SHOWN_PROBLEMS = 3

@@ -9,11 +9,12 @@ from urllib.parse import quote
 from mesosctl.app_diagnosis import AppDiagnosis, app_diagnosis
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.set_aside import SetAside
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Resource
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed, unpacked
@@ -23,7 +24,6 @@ from mesosctl.tasks.mesos.configuration import LOG_ENTRIES
 from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.service import RUN_COMMANDS
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, leaderless, members
-from mesosctl.text import plural
 
 _APPS = ("service.mesosphere.marathon.app.count", "marathon.apps.active.gauge")
 _TASKS = ("service.mesosphere.marathon.task.running.count", "marathon.instances.running.gauge")

@@ -6,12 +6,13 @@ from collections.abc import Iterator
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.answers.set_aside import RESOURCE, SetAside
 from mesosctl.model import Cluster, DiskType, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Command, Resource
+from mesosctl.shared.marathon_model.answers.set_aside import RESOURCE, SetAside
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import printable
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.local_http import packed
@@ -19,7 +20,6 @@ from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
 from mesosctl.tasks.status import Probe, RoleState
 from mesosctl.templates.filters import sh
-from mesosctl.text import printable
 
 TITLE = "Agents"
 NOT_MOUNTED = "disk-not-mounted"

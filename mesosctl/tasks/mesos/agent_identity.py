@@ -19,10 +19,10 @@ from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, Resource
+from mesosctl.support.text import some
 from mesosctl.tasks.common import agent_hostname
 from mesosctl.tasks.mesos import offered
 from mesosctl.templates.filters import sh
-from mesosctl.text import some
 
 POLICY = "reconfiguration_policy"
 DETECTED = ("cpus", "mem", "disk", "ports")

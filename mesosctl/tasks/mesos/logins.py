@@ -13,13 +13,13 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 
 from mesosctl.facts import Facts
-from mesosctl.logins import LoginEntry, LoginKind, format_logins, hash_password
 from mesosctl.model import Cluster, Host, Role, Secret
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.model.users import Users, format_users, merge_users
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
 from mesosctl.resources.types import File, FileReverted, Resource
+from mesosctl.shared.logins import LoginEntry, LoginKind, format_logins, hash_password
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import agent_hostname, configuration_directory
 

@@ -13,6 +13,7 @@ from urllib.parse import urlsplit
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Command, Directory, File, FileReverted, Resource
+from mesosctl.support.text import printable
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.common import endpoint, is_address
 from mesosctl.tasks.local_http import basic, get
@@ -20,7 +21,6 @@ from mesosctl.tasks.monitoring import access, configuration, programs
 from mesosctl.tasks.proxy_url import with_login
 from mesosctl.tasks.sections.monitoring import Mail, Monitoring
 from mesosctl.templates import render
-from mesosctl.text import printable
 
 SERVICE = configuration.ALERTMANAGER
 FOLDER = f"/etc/{SERVICE}"

@@ -9,16 +9,16 @@ from typing import Any
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.types import Archive, Directory, Resource
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.monitoring import access, alertmanager, configuration, programs
 from mesosctl.tasks.sections.monitoring import Monitoring
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked
-from mesosctl.text import plural
 
 UNDELIVERED = "alerts-undelivered"
 QUESTIONS = {

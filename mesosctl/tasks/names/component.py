@@ -7,16 +7,16 @@ from collections.abc import Mapping, Sequence
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
-from mesosctl.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.resources.types import Directory, FileReverted, Resource
+from mesosctl.shared.marathon_model.names_trouble import NamesTrouble, findings_of, may_lack_marathon
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural, printable
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.names import service
 from mesosctl.tasks.status import Description, Health, HostStatus, Probe, RoleState, asked
-from mesosctl.text import plural, printable
 
 _SHOWN_PROBLEMS = 3
 _DOCKER_RULES = "if Docker's rules were flushed, restart Docker on that host; otherwise"

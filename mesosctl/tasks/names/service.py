@@ -13,7 +13,6 @@ from ipaddress import IPv4Network
 from typing import NamedTuple
 
 from mesosctl.facts import Facts
-from mesosctl.marathon_model.names_trouble import NamesTrouble
 from mesosctl.model import Cluster, FirewallMode, Host, Names, Role
 from mesosctl.model.cluster_cache import once_per_cluster
 from mesosctl.model.vault import NAMES
@@ -29,6 +28,7 @@ from mesosctl.resources.types import (
     Service,
     ServiceRemoved,
 )
+from mesosctl.shared.marathon_model.names_trouble import NamesTrouble
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress.service import can_run_haproxy, haproxy_package

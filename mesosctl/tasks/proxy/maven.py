@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 from xml.parsers import expat
 
 from mesosctl.errors import MesosctlError
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 IDS = ("mesosctl-http", "mesosctl-https")
 EMPTY = '<?xml version="1.0" encoding="UTF-8"?>\n<settings>\n</settings>\n'

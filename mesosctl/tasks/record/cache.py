@@ -12,9 +12,9 @@ from pathlib import Path
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, learned, named_servers
 from mesosctl.model.known_hosts import KnownHosts, known_name
+from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.record import Record, diverged, format_record, merge_records, read_cached
 from mesosctl.model.state import ClusterState, lines_of
-from mesosctl.private_files import state_folder, write_private
 from mesosctl.security import users, vault
 from mesosctl.tasks.mesos import logins
 from mesosctl.tasks.record import recall

@@ -15,7 +15,8 @@ from mesosctl.model.vault import Vault, fingerprint, merge_revocations
 from mesosctl.security import held, vault, vault_merge
 from mesosctl.security.secured import secured
 from mesosctl.tasks import identity
-from mesosctl.tasks.record import earlier, members
+from mesosctl.tasks.earlier_releases import without_record
+from mesosctl.tasks.record import members
 from mesosctl.tasks.sections.ingress import Ingress
 
 
@@ -97,7 +98,7 @@ def _newest(cluster: Cluster, facts: Mapping[str, Facts]) -> Record:
     record = merge_records(known) if known else Record(id=_first_id(cluster, facts), name=cluster.name)
     listed = {*cluster.lost_hosts, *members.moved(cluster, facts)}
     listed.update(alias for host in cluster.hosts for alias in (host.name, host.address))
-    return earlier.with_members(earlier.with_revocations(record, asked), asked, listed)
+    return without_record.with_members(without_record.with_revocations(record, asked), asked, listed)
 
 
 def _first_id(cluster: Cluster, facts: Mapping[str, Facts]) -> str:

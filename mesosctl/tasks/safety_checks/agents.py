@@ -14,12 +14,12 @@ from mesosctl.facts.mesos import MesosFacts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem, merged
+from mesosctl.support.text import plural, some
 from mesosctl.tasks.mesos import agent_identity, offered, tarball
 from mesosctl.tasks.mesos.agent_identity import Fate, Reconfiguration
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
 from mesosctl.tasks.mesos.security import DOWNGRADE
 from mesosctl.tasks.mesos.service import is_on
-from mesosctl.text import plural, some
 
 IDENTITY = "agent-identity"
 DRAIN = (

@@ -11,9 +11,9 @@ from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import OBTAIN, OBTAIN_KEY, Authority, Vault, authorities
 from mesosctl.problems import Problem, Severity
 from mesosctl.security.vault import RENEWED, needed
+from mesosctl.support.text import some
 from mesosctl.tasks import identity
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.text import some
 
 CLUSTER_SECURED = "cluster-secured"
 CLUSTER_SECRETS = "cluster-secrets"

@@ -7,9 +7,9 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from mesosctl import tasks
 from mesosctl.facts import Facts
 from mesosctl.facts.extras import Extra
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.frozen import frozen
 from mesosctl.tasks import Effect
 
 

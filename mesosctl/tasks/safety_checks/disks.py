@@ -12,7 +12,7 @@ from mesosctl.facts import Facts
 from mesosctl.facts.disks import DiskFacts
 from mesosctl.model import Cluster, Disk, DiskType, Role
 from mesosctl.problems import Problem
-from mesosctl.text import quoted_if_unprintable, some
+from mesosctl.support.text import quoted_if_unprintable, some
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

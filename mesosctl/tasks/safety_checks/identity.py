@@ -16,10 +16,10 @@ from mesosctl.facts.identity import addresses_in
 from mesosctl.model import Cluster
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.support.text import some
 from mesosctl.tasks import identity
 from mesosctl.tasks.record import recall
 from mesosctl.tasks.safety_checks import authority, state_folder
-from mesosctl.text import some
 
 OTHER_CLUSTER = "other-cluster"
 CLUSTER_NAME = "cluster-name"

@@ -8,9 +8,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.marathon import principal
 from mesosctl.tasks.mesos import tarball
-from mesosctl.text import some
 
 MEMORY = "memory"
 ANY_ROLE = "*"

@@ -9,9 +9,9 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.model.record import SERVER_ROLES, Member, Record, diverged
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.record import cache, members, recall
-from mesosctl.text import some
 
 AGENT_REMOVED = "agent-removed"
 SERVER_REMOVED = "server-removed"

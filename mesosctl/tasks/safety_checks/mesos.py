@@ -16,10 +16,10 @@ from mesosctl.facts import Facts
 from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.mesos import tarball
 from mesosctl.tasks.mesos.configuration import master_flags
 from mesosctl.tasks.safety_checks import runtime
-from mesosctl.text import some
 
 LOST = "quotas, weights, maintenance schedules, and which agents were drained or have gone"
 LOG = "replicated_log"

@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.docker import bridge
 from mesosctl.tasks.mesos.configuration import agent_flags, master_flags
-from mesosctl.text import some
 
 OWN_ADDRESS = (
     "set `address` to the host's own address, at which the other hosts reach it; a public address or an alias of "

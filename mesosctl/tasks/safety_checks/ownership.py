@@ -8,8 +8,8 @@ from dataclasses import replace
 from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory, ForeignFile, ForeignListener, Occupant
 from mesosctl.problems import Problem, merged
+from mesosctl.support.text import SHOWN, quoted_if_unprintable
 from mesosctl.tasks.ports import port_advice
-from mesosctl.text import SHOWN, quoted_if_unprintable
 
 FOREIGN_IDS = {
     "zookeeper": "zookeeper-foreign",

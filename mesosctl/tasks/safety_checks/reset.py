@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator, Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
-from mesosctl.text import bracketed, some
+from mesosctl.support.text import bracketed, some
 
 
 def refusals(cluster: Cluster, hosts: Collection[Host], facts: Mapping[str, Facts]) -> Iterator[Problem]:

@@ -12,9 +12,10 @@ from mesosctl.model import Cluster, named_servers
 from mesosctl.model.record import read_cached
 from mesosctl.model.state import ClusterState, lines_of
 from mesosctl.problems import Problem, Severity
+from mesosctl.support.text import some
 from mesosctl.tasks import identity
-from mesosctl.tasks.record import earlier, recall
-from mesosctl.text import some
+from mesosctl.tasks.earlier_releases import without_record as earlier
+from mesosctl.tasks.record import recall
 
 COPIED_INVENTORY = "copied-inventory"
 SHARED_SECRETS = "shared-secrets"

@@ -8,9 +8,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF, ZooKeeperFacts, ZooKeeperProcess
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import bracketed
 from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper.members import ensembles
-from mesosctl.text import bracketed
 
 SPARE_MB = 64
 """Free space that must remain where data are moved to."""

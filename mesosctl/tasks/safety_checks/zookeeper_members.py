@@ -11,9 +11,9 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Problem
+from mesosctl.support.text import some
 from mesosctl.tasks.status import majority
 from mesosctl.tasks.zookeeper.members import ensembles, majorities_meet, server_data, unread
-from mesosctl.text import some
 
 RESTORE = "mesosctl restore FILE restores a backup, and keeps its tasks. Without one: mesosctl recover without-backup"
 

@@ -10,8 +10,8 @@ from mesosctl.facts.mesos import Configured
 from mesosctl.model import Cluster, Role
 from mesosctl.model.vault import OBTAIN
 from mesosctl.problems import Problem
+from mesosctl.support.text import bracketed, some
 from mesosctl.tasks.common import has_made_login, zookeeper_logins
-from mesosctl.text import bracketed, some
 
 
 def refusals(cluster: Cluster, facts: Mapping[str, Facts]) -> Iterator[Problem]:

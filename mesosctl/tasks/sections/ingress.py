@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Secret
 from mesosctl.settings import formats as form
 from mesosctl.settings.kinds import BOOLEAN, Integer, ListOf, Text, Wrong
 from mesosctl.settings.references import PemSecretKind
 from mesosctl.settings.section import Key, Section
+from mesosctl.support.frozen import frozen
 
 PRIVATE_NETWORKS = ("127.0.0.0/8", "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "::1/128", "fc00::/7")
 LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory"

@@ -6,7 +6,6 @@ import re
 from typing import Any
 from urllib.parse import urlsplit
 
-from mesosctl.frozen import frozen
 from mesosctl.model import Secret
 from mesosctl.model.distribution import Tarball
 from mesosctl.settings import formats as form
@@ -16,6 +15,7 @@ from mesosctl.settings.reader import KeyPath, SettingsReader
 from mesosctl.settings.references import LITERAL, SECRET, SecretKind
 from mesosctl.settings.section import REQUIRED, Key, Section
 from mesosctl.settings.tarball import TARBALL
+from mesosctl.support.frozen import frozen
 
 _URL = re.compile(r"https?://[!-~]+")
 _BROKEN_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")

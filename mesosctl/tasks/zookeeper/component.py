@@ -13,18 +13,18 @@ from pathlib import Path
 
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.problems import Problem
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Archive, FileReverted, Resource
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import plural
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.component import Component, Entries, Folders
 from mesosctl.tasks.status import Description, HostStatus, Probe, RoleState, asked, following, majority, members
 from mesosctl.tasks.zookeeper import service
 from mesosctl.tasks.zookeeper.package import HOME
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
-from mesosctl.text import plural
 
 NO_SESSION = "no-session"
 

@@ -14,12 +14,12 @@ from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import CONF
 from mesosctl.model import Cluster, Host, Role, TlsPhase
 from mesosctl.resources.types import Account, Directory, File, FileReverted, Resource, ServiceRemoved
+from mesosctl.support.text import bracketed
 from mesosctl.tasks.zookeeper import place as zookeeper_place
 from mesosctl.tasks.zookeeper import snapshots, tls
 from mesosctl.tasks.zookeeper.package import class_path
 from mesosctl.tasks.zookeeper.place import DATA_ENTRIES, LOG_ENTRIES
 from mesosctl.templates import render
-from mesosctl.text import bracketed
 
 TITLE = "ZooKeeper"
 

@@ -12,9 +12,9 @@ from dataclasses import replace
 
 from mesosctl.facts import Facts
 from mesosctl.facts.zookeeper import DataDirectory, Peer
-from mesosctl.frozen import frozen
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.text import bracketed
+from mesosctl.support.frozen import frozen
+from mesosctl.support.text import bracketed
 
 
 @frozen()

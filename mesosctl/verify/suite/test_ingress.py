@@ -8,8 +8,8 @@ from testinfra.host import Host
 
 from mesosctl.inspection import probe_clients
 from mesosctl.model import Cluster, Role
+from mesosctl.support.text import some
 from mesosctl.tasks.sections.ingress import Ingress
-from mesosctl.text import some
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import fetch
 from mesosctl.verify.services import running, starts_again, starts_with_host

@@ -11,7 +11,7 @@ from testinfra.host import Host
 from mesosctl.inspection.agent_probes import ProbeVerdict, probe_agents
 from mesosctl.model import Cluster, DiskType, Role
 from mesosctl.model import Host as Node
-from mesosctl.text import bracketed
+from mesosctl.support.text import bracketed
 from mesosctl.verify.checks import check
 from mesosctl.verify.http import Ask, answering
 from mesosctl.verify.services import environment, open_files, running, starts_again, starts_with_host

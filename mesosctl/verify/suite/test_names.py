@@ -8,8 +8,8 @@ import time
 from testinfra.host import Host
 
 from mesosctl.inspection import probe_clients
-from mesosctl.marathon_model.names_trouble import findings_of, may_lack_marathon
 from mesosctl.model import Cluster, Role
+from mesosctl.shared.marathon_model.names_trouble import findings_of, may_lack_marathon
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import running, starts_again, starts_with_host
 

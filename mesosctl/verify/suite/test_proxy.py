@@ -16,7 +16,7 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import proxy_overrides, proxy_processes
 from mesosctl.model import Cluster, ProxyTools, ProxyUrl, Role
 from mesosctl.model import Host as Node
-from mesosctl.text import bracketed
+from mesosctl.support.text import bracketed
 from mesosctl.verify.checks import When, check
 
 TITLE = "Proxy"

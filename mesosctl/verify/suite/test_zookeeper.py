@@ -9,10 +9,10 @@ from testinfra.host import Host
 
 from mesosctl.model import Cluster, Role
 from mesosctl.model import Host as Node
+from mesosctl.support.text import bracketed
 from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.zookeeper import service as zookeeper_service
 from mesosctl.tasks.zookeeper import tls
-from mesosctl.text import bracketed
 from mesosctl.transport import TransportError
 from mesosctl.verify.checks import check
 from mesosctl.verify.services import open_files, running, starts_again, starts_with_host

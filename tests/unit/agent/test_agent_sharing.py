@@ -9,7 +9,6 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mesosctl.logins import LoginEntry
 from mesosctl.runtime.agent.docker_entry import reaches_host_as_root
 from mesosctl.runtime.agent.private_images import PrivateImages
 from mesosctl.runtime.agent.records import ExecutorRecord
@@ -21,6 +20,7 @@ from mesosctl.runtime.protocol.basics import ExecutorID, Label, Parameter
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment
 from mesosctl.runtime.protocol.resources import Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo
+from mesosctl.shared.logins import LoginEntry
 
 SECRET_FILE = Volume(mode=Volume.Mode.RO, container_path="/s", source=Volume.Source(type=Volume.Source.Type.SECRET))
 OWN_PATH = Volume(mode=Volume.Mode.RW, container_path="/srv", host_path="data")

@@ -7,9 +7,19 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import App, AppVersionInfo, Group, app_json, apps, parse_app, parse_pod, put, versioned
-from mesosctl.marathon_model.names import DOMAIN, app_names, lost_names, names_of, taken_names, task_name
 from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
+from mesosctl.shared.marathon_model import (
+    App,
+    AppVersionInfo,
+    Group,
+    app_json,
+    apps,
+    parse_app,
+    parse_pod,
+    put,
+    versioned,
+)
+from mesosctl.shared.marathon_model.names import DOMAIN, app_names, lost_names, names_of, taken_names, task_name
 from tests.unit.marathon.test_marathon_rights import CONFINED, VOLUME, Run, app, ask, docker, flags, pod, run  # noqa: F401
 from tests.unit.marathon_api import Api
 

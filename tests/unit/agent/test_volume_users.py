@@ -8,13 +8,13 @@ from base64 import b64encode
 
 import pytest
 
-from mesosctl.logins import LoginEntry, format_logins, hash_password
-from mesosctl.marathon_model import parse_app, same_config, update_app
 from mesosctl.runtime.agent.containerizer.docker_user import unprivileged_user
 from mesosctl.runtime.agent.records import LaunchError
 from mesosctl.runtime.agent.volume_owner import give_volume
 from mesosctl.runtime.docker.image_accounts import parse_accounts
 from mesosctl.runtime.process.user import ROOT, Ids
+from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
+from mesosctl.shared.marathon_model import parse_app, same_config, update_app
 from tests.unit.marathon_api import serving
 
 PASSWD = b"root:x:0:0::/:\npostgres:x:999:998::/:\nbroken\ntoor:x:0:7::/:\ngroup:x:65519:1::/:\npostgres:x:5:5::/:\n"

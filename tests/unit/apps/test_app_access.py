@@ -9,8 +9,8 @@ from mesosctl.cli.output.app_access import access_lines, warning_lines
 from mesosctl.clients.answers import RouteAnswer, RoutesAnswer
 from mesosctl.inspection.apps.access import AppAccess, access_of
 from mesosctl.inventory.load import read_bytes
-from mesosctl.marathon_model.answers.serving import AppUrl
 from mesosctl.operations.apps.events import AppReport, Reached
+from mesosctl.shared.marathon_model.answers.serving import AppUrl
 from tests.unit.apps.test_app_release import Stored
 
 

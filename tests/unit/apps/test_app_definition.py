@@ -17,7 +17,7 @@ from mesosctl.definitions.edit import changed, completed, is_assignment
 from mesosctl.definitions.files import load, named, of_command, read
 from mesosctl.errors import UsageError
 from mesosctl.inspection.apps.diff import diff, differences
-from mesosctl.marathon_model import app_json, parse_app
+from mesosctl.shared.marathon_model import app_json, parse_app
 
 GUIDE: dict[str, Any] = json.loads((Path(__file__).parents[3] / "examples/nginx.json").read_text())
 CHECKED = {

@@ -29,13 +29,13 @@ from mesosctl.inspection.apps.judgement import Judgement, ReleaseFailed
 from mesosctl.inspection.apps.logs import TaskLogs
 from mesosctl.inspection.apps.lookup import find
 from mesosctl.inspection.apps.waiting import Snapshot
-from mesosctl.marathon_model import app_json, parse_app
-from mesosctl.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
 from mesosctl.operations.apps import tracking
 from mesosctl.operations.apps.admission import data_risks
 from mesosctl.operations.apps.apply import ApplyApps, ApplyPlan
 from mesosctl.operations.apps.tracking import WaitOptions
-from mesosctl.text import printable
+from mesosctl.shared.marathon_model import app_json, parse_app
+from mesosctl.shared.marathon_model.answers.verdict import Consequences, GainedAndLost, Verdict
+from mesosctl.support.text import printable
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 from tests.unit.apps.test_app_wait import (

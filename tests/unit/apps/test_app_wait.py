@@ -13,7 +13,7 @@ from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
 from mesosctl.clients.state import AppState, states
 from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, snapshots
-from mesosctl.marathon_model.answers.status import AppAnswer
+from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.transport import TransportError
 
 BEGUN = "2026-01-31T12:00:00.000Z"

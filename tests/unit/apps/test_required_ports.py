@@ -7,7 +7,7 @@ from types import SimpleNamespace
 import pytest
 
 from mesosctl.inspection.apps.required_ports import RequiredPorts
-from mesosctl.marathon_model.answers.ports import AppPort
+from mesosctl.shared.marathon_model.answers.ports import AppPort
 
 OPEN, CLOSED = {"state": "open"}, {"state": "closed"}
 CASES = {

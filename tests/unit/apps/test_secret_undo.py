@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from mesosctl.clients.marathon import MarathonClient
-from mesosctl.marathon_model.answers.secrets import PreviousValue, SecretList, SecretStatus
 from mesosctl.operations.apps.secret_undo import SecretFate, SecretUndo
+from mesosctl.shared.marathon_model.answers.secrets import PreviousValue, SecretList, SecretStatus
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 

@@ -15,15 +15,22 @@ from mesosctl import tasks
 from mesosctl.distribution.offline import requirements
 from mesosctl.facts import Facts
 from mesosctl.inventory.load import read_bytes
-from mesosctl.marathon_model import App, Group, put
-from mesosctl.marathon_model.app import PortDefinition
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream, exposure, new_conflicts, new_outages, pod_problems
-from mesosctl.marathon_model.pod import Pod, PodContainer, PodEndpoint
-from mesosctl.marathon_model.service_ports import assign_service_ports
 from mesosctl.model import Role
 from mesosctl.runtime.ingress.feed import RouteFeed, usable
 from mesosctl.runtime.ingress.settings import IngressSettings
 from mesosctl.security import certificates, vault
+from mesosctl.shared.marathon_model import App, Group, put
+from mesosctl.shared.marathon_model.app import PortDefinition
+from mesosctl.shared.marathon_model.ingress import (
+    IngressRoute,
+    Upstream,
+    exposure,
+    new_conflicts,
+    new_outages,
+    pod_problems,
+)
+from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint
+from mesosctl.shared.marathon_model.service_ports import assign_service_ports
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.ingress import service
 

@@ -10,12 +10,6 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import App
-from mesosctl.marathon_model.answers.serving import RouteFault
-from mesosctl.marathon_model.app import PortDefinition
-from mesosctl.marathon_model.consequences import ClusterServices
-from mesosctl.marathon_model.deployment_groups import access_of, members
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream, exposure
 from mesosctl.runtime import balancing
 from mesosctl.runtime.balancing.slots import slot_commands
 from mesosctl.runtime.ingress.configuration import ProxyContext, render
@@ -26,6 +20,12 @@ from mesosctl.runtime.ingress.proofs import served_names
 from mesosctl.runtime.ingress.settings import IngressIdentity, IngressPolicy, IngressSettings
 from mesosctl.runtime.names.settings import NamesSettings
 from mesosctl.runtime.names.vips import VipBalancer
+from mesosctl.shared.marathon_model import App
+from mesosctl.shared.marathon_model.answers.serving import RouteFault
+from mesosctl.shared.marathon_model.app import PortDefinition
+from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.deployment_groups import access_of, members
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream, exposure
 from mesosctl.tasks.ingress import service
 from tests.calls import calls
 from tests.server_certificates import chain_for, chain_signed_with_sha1

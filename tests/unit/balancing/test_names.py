@@ -9,10 +9,20 @@ import msgspec
 import pytest
 
 from mesosctl.inventory.load import read_bytes
-from mesosctl.marathon_model import App
-from mesosctl.marathon_model.app import PortDefinition
-from mesosctl.marathon_model.ingress import Upstream
-from mesosctl.marathon_model.names import (
+from mesosctl.model import Role
+from mesosctl.runtime.docker.create import ContainerPlace, create_request
+from mesosctl.runtime.marathon.api.names import NameTable
+from mesosctl.runtime.names import records, resolv_conf, routing
+from mesosctl.runtime.names.feed import NameFeed
+from mesosctl.runtime.names.published import ContainerResolver
+from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.runtime.names.vips import assign_addresses
+from mesosctl.runtime.protocol.codec import decode
+from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
+from mesosctl.shared.marathon_model import App
+from mesosctl.shared.marathon_model.app import PortDefinition
+from mesosctl.shared.marathon_model.ingress import Upstream
+from mesosctl.shared.marathon_model.names import (
     VIP_DOMAIN,
     NamedApp,
     NamedTask,
@@ -25,16 +35,6 @@ from mesosctl.marathon_model.names import (
     task_name,
     vip_labels,
 )
-from mesosctl.model import Role
-from mesosctl.runtime.docker.create import ContainerPlace, create_request
-from mesosctl.runtime.marathon.api.names import NameTable
-from mesosctl.runtime.names import records, resolv_conf, routing
-from mesosctl.runtime.names.feed import NameFeed
-from mesosctl.runtime.names.published import ContainerResolver
-from mesosctl.runtime.names.settings import NamesSettings
-from mesosctl.runtime.names.vips import assign_addresses
-from mesosctl.runtime.protocol.codec import decode
-from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo
 
 HEAD = NamesAnswer("", {}, complete=True, blank=False, master=("10.0.0.1", 5050), marathon=None)
 WEB = NamedApp(("web-shop",), (NamedTask("web-shop-abcde-s0", "10.0.0.4", (TaskPort(31000, "tcp", "http"),)),))

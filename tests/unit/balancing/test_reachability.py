@@ -8,9 +8,9 @@ import ssl
 
 import pytest
 
-from mesosctl.marathon_model.ingress import IngressRoute, Upstream
 from mesosctl.runtime.ingress import findings, reachability
 from mesosctl.runtime.ingress.reachability import TaskContact, contact_error
+from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream
 from tests.server_certificates import chain_for
 
 SETTINGS_FRAME = b"\0\0\0\x04\0\0\0\0\0"

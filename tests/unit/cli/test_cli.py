@@ -27,8 +27,8 @@ from mesosctl.facts.zookeeper import ZooKeeperFacts
 from mesosctl.inspection.logs import service_named
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Role
-from mesosctl.operations import reset
-from mesosctl.report import HostFailure, HostReport, Report
+from mesosctl.model.report import HostFailure, HostReport, Report
+from mesosctl.operations.setup import reset
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, safety_checks
 

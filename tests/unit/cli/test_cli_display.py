@@ -19,11 +19,11 @@ from mesosctl.cli.output.phrases import phrase
 from mesosctl.cli.output.run_log import StageLog, VerboseLog
 from mesosctl.cli.session import exit_code
 from mesosctl.errors import ExitCode
-from mesosctl.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
+from mesosctl.model.report import HostFailure, HostReport, Report, Result, Silent, StageResult, Status
 from mesosctl.resources.effects import effects
 from mesosctl.resources.types import File, Packages, Resource, Service
+from mesosctl.support.text import host_list
 from mesosctl.tasks import STAGES
-from mesosctl.text import host_list
 
 FULL = HostFailure(cause="no-space", message="cannot write /etc/hosts: 100% of the disk used", fix="free some space")
 

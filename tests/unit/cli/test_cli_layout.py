@@ -7,7 +7,7 @@ import pytest
 
 from mesosctl.cli.layout import columns, wrapped
 from mesosctl.cli.output.run_log import VerboseLog
-from mesosctl.report import Result, Status
+from mesosctl.model.report import Result, Status
 
 ROW = ("h1", "192.0.2.11:22", "ecdsa-sha2-nistp256", "SHA256:" + "x" * 43, "the inventory")
 

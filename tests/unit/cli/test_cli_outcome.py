@@ -17,14 +17,16 @@ from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
-from mesosctl.operations import replace, secure, workflow
+from mesosctl.model.report import HostFailure, HostReport, Result, StageResult, Status
+from mesosctl.operations import workflow
+from mesosctl.operations.access import secure
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Move, Moves
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup.contents import Data
+from mesosctl.operations.hosts import replace
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
-from mesosctl.report import HostFailure, HostReport, Result, StageResult, Status
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
 from tests.unit.app_server import serving

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mesosctl.text import duration
+from mesosctl.support.text import duration
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations import agent_logins
+from mesosctl.operations.access import agent_logins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import safety_checks
 from mesosctl.transport.host_key_scan import State

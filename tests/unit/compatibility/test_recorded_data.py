@@ -11,7 +11,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl import marathon_model as model
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.agent import checkpoint
 from mesosctl.runtime.agent.nested.checkpoint import Kept, NestedCheckpoint
@@ -29,6 +28,7 @@ from mesosctl.runtime.protocol.basics import MachineID
 from mesosctl.runtime.protocol.cluster import AgentInfo, DrainState, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
+from mesosctl.shared import marathon_model as model
 from tests import recorded
 from tests.unit.marathon_api import serving
 from tests.unit.master_cluster import Cluster

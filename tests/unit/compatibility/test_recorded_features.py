@@ -9,8 +9,6 @@ from urllib.parse import unquote
 import msgspec
 import pytest
 
-from mesosctl import logins
-from mesosctl.marathon_model.job import JobSpec
 from mesosctl.model import Secret
 from mesosctl.model.users import format_users, parse_users
 from mesosctl.operations.backup import contents, sealed
@@ -25,6 +23,8 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.names.feed import NameFeed
 from mesosctl.runtime.names.settings import NamesSettings
+from mesosctl.shared import logins
+from mesosctl.shared.marathon_model.job import JobSpec
 from tests import recorded
 
 

@@ -13,7 +13,7 @@ import pytest
 
 from mesosctl.model import Secret
 from mesosctl.operations.backup import contents, sealed
-from mesosctl.operations.volume_file import TarSource
+from mesosctl.operations.storage.volume_file import TarSource
 from mesosctl.resources.program import STATE_DIR, Mode, compile_program
 from mesosctl.resources.types import File
 from mesosctl.runtime.marathon.store import records

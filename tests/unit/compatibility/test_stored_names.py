@@ -16,8 +16,6 @@ from typing import Any
 import msgspec
 from msgspec import inspect
 
-from mesosctl import marathon_model as model
-from mesosctl.marathon_model.job import JobSpec
 from mesosctl.runtime import agent_protocol, needed_images, stored_data
 from mesosctl.runtime.agent import checkpoint, image_pruning, journal, trash, volume_keeper
 from mesosctl.runtime.agent.nested import checkpoint as nested_checkpoint
@@ -29,6 +27,8 @@ from mesosctl.runtime.master import agent_records, draining, maintenance, quota,
 from mesosctl.runtime.protocol.cluster import AgentInfo, FrameworkInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
+from mesosctl.shared import marathon_model as model
+from mesosctl.shared.marathon_model.job import JobSpec
 
 RECORDED = Path(__file__).parents[2] / "data/formats/names.txt"
 KINDS = (

@@ -8,15 +8,15 @@ import pytest
 
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import read_bytes
-from mesosctl.logins import LoginEntry
-from mesosctl.marathon_model import parse_app
-from mesosctl.mask import Mask
 from mesosctl.runtime.agent import group_accounts
 from mesosctl.runtime.agent.containerizer.login import find_login
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.marathon.api import rights
 from mesosctl.runtime.marathon.task_users import TaskUsers
+from mesosctl.settings.mask import Mask
+from mesosctl.shared.logins import LoginEntry
+from mesosctl.shared.marathon_model import parse_app
 from mesosctl.tasks.mesos import configuration, task_user
 from tests.unit.cli.test_cli import INVENTORY
 

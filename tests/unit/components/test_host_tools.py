@@ -75,7 +75,10 @@ def test_a_bundle_is_unpacked_with_or_without_tar(tmp_path: Path, programs, mode
         member = tarfile.TarInfo("folder/file")
         member.size = 7
         archive.addfile(member, io.BytesIO(b"content"))
-    body = [script("operations/offline.sh", {}), f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n"]
+    body = [
+        script("operations/setup/offline.sh", {}),
+        f"PATH={tmp_path}; untar {tmp_path} {flat} <{tmp_path}/archive\n",
+    ]
     subprocess.run(["sh", "-s"], input=assemble(body, nonce="n", write=False), text=True, check=True)
     assert (tmp_path / path).read_text() == "content"
 

@@ -20,7 +20,7 @@ from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.ownership import OwnershipFacts
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model import GIVEN_ROLES, Cluster
-from mesosctl.operations import reset
+from mesosctl.operations.setup import reset
 from mesosctl.problems import Problem
 from mesosctl.resources.program import APPLY, STATE_DIR, Mode, assemble, compile_program, entry_words
 from mesosctl.resources.types import Directory, File, Resource, Service

@@ -12,13 +12,13 @@ import pytest
 from mesosctl.facts import assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster
 from mesosctl.resources.types import Command, File, FileReverted
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.http.credentials import read_credential, read_credentials
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks.marathon import configuration as marathon
 from mesosctl.tasks.mesos import configuration as mesos
 from mesosctl.tasks.mesos import service as mesos_service

@@ -14,7 +14,7 @@ import pytest
 from mesosctl.engine.failure_causes import classify_failure
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, MesosMaster, Role
-from mesosctl.report import Result, Status
+from mesosctl.model.report import Result, Status
 from mesosctl.tasks.mesos import service as mesos_service
 
 

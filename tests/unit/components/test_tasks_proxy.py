@@ -19,11 +19,11 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.inspection import proxy_present
 from mesosctl.inventory.load import read
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Host, NoProxy, Proxy, ProxyTools, ProxyUrl, Role, Secret
 from mesosctl.resources.types import Block, File, FileReverted, Resource, Service
 from mesosctl.runtime.agent import container_proxy
 from mesosctl.runtime.names import records
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks import no_proxy
 from mesosctl.tasks.proxy import maven as maven_settings
 from mesosctl.tasks.proxy import tools as proxy

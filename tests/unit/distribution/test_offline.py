@@ -22,8 +22,8 @@ from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
 from mesosctl.model import Cluster, DockerSettings, Host, Role, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
-from mesosctl.operations.offline import BundleSource
-from mesosctl.operations.services import start_steps
+from mesosctl.operations.setup.offline import BundleSource
+from mesosctl.operations.setup.services import start_steps
 from mesosctl.operations.workflow import Step, steps_for
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Delivery, Packages
@@ -153,7 +153,7 @@ class Looked:
                 answer.line(f"n {line}")
             return answer
 
-        monkeypatch.setattr("mesosctl.operations.offline.ask_one", ask_one)
+        monkeypatch.setattr("mesosctl.operations.setup.offline.ask_one", ask_one)
         self.cluster = cluster(distribution="preinstalled")
         self.facts = {host: requirements.fresh(system)}
         self.alive = [self.cluster.host(host)]

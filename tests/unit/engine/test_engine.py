@@ -23,14 +23,14 @@ from mesosctl.errors import RefusedError, UsageError
 from mesosctl.facts import Facts, ListeningPort, assumed
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
-from mesosctl.mask import HIDDEN, Mask
 from mesosctl.model import Cluster, Host, Mesos, Proxy, ProxyUrl, Role, Secret
+from mesosctl.model.report import HostFailure, HostReport, Report, Result, Status
 from mesosctl.operations.refusals import refuse
 from mesosctl.problems.accepted import Accepted
-from mesosctl.report import HostFailure, HostReport, Report, Result, Status
 from mesosctl.resources.program import PLAN
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import Service
+from mesosctl.settings.mask import HIDDEN, Mask
 from mesosctl.tasks import safety_checks
 from mesosctl.transport import TransportError
 

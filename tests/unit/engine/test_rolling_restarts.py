@@ -12,7 +12,7 @@ from mesosctl.engine.rolling import batches
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
+from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import AroundRestart, File, Obstacle, Resource, Service

@@ -14,7 +14,7 @@ import pytest
 
 from mesosctl import resources
 from mesosctl.engine.failure_causes import classify_failure, why_exiting
-from mesosctl.report import Result, Status
+from mesosctl.model.report import Result, Status
 
 FOLDER = Path(__file__).parents[1] / "cases" / "service_logs"
 SERVICES = Path(resources.__path__[0]) / "services.sh"

@@ -48,9 +48,9 @@ from mesosctl.model import (
     Zookeeper,
 )
 from mesosctl.model.expiry import Expiry
+from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem, Severity
 from mesosctl.problems.ids import preflight
-from mesosctl.report import HostFailure
 from mesosctl.resources.types import Block, Packages, Service
 from mesosctl.tasks import ports, safety_checks
 

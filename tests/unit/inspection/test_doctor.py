@@ -16,8 +16,8 @@ from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts
 from mesosctl.inspection.doctor import diagnose, effects
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Mesos, Role, Tls
+from mesosctl.model.report import HostFailure
 from mesosctl.problems import Problem
-from mesosctl.report import HostFailure
 from mesosctl.tasks.mesos import master
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.mesos.master import MasterState

@@ -16,10 +16,11 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection.status import ClusterStatus, read
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.operations import services
+from mesosctl.model.report import HostFailure
+from mesosctl.operations.setup import services
 from mesosctl.problems import Problem
-from mesosctl.report import HostFailure
 from mesosctl.resources.types import Command, Service
+from mesosctl.support.text import versions_text
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.marathon import service as marathon_service
 from mesosctl.tasks.marathon.component import MarathonState
@@ -29,7 +30,6 @@ from mesosctl.tasks.mesos.master import MasterState
 from mesosctl.tasks.mesos.master import judge as judge_masters
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import EnsembleVerdict, ZooKeeperMember, judge
-from mesosctl.text import versions_text
 
 HOSTS = tuple(
     Host(name=f"z{number}", address=f"10.0.0.{number}", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=number)

@@ -6,7 +6,7 @@ from mesosctl.definitions import files as definition
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.settings.references import secret
-from mesosctl.text import read_text
+from mesosctl.support.text import read_text
 from tests.unit.cli.test_cli import INVENTORY
 
 

@@ -9,13 +9,13 @@ from unittest import mock
 
 import pytest
 
-from mesosctl.marathon_model import Setup, update_app
 from mesosctl.runtime.marathon.api import forecast
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.master import Response
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.marathon_model import Setup, update_app
 from tests.unit.marathon_core import World
 
 VOLUME = {"container": {"volumes": [{"containerPath": "data", "persistent": {"size": 8}}]}}

@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from mesosctl.marathon_model.job import JobSchedule
 from mesosctl.runtime.marathon import cron
+from mesosctl.shared.marathon_model.job import JobSchedule
 
 NOW = datetime(2026, 12, 26, 12, tzinfo=UTC).timestamp()
 

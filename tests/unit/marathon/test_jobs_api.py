@@ -10,14 +10,14 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
-from mesosctl.marathon_model import Setup, ValidationError
-from mesosctl.marathon_model.job import job_app
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import casualties
 from mesosctl.runtime.coordination.registry import MemoryStorage
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import Setup, ValidationError
+from mesosctl.shared.marathon_model.job import job_app
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit import app_server
 from tests.unit.cli.test_cli import run as cli
 from tests.unit.marathon.test_marathon_rights import SECRET, Run, ask, flags, run  # noqa: F401

@@ -11,9 +11,6 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import Setup
-from mesosctl.marathon_model.job import JobSchedule
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.marathon.core import timetable
 from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.core.job_runner import ONE_OFF_SECONDS
@@ -23,6 +20,9 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import Setup
+from mesosctl.shared.marathon_model.job import JobSchedule
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit.marathon_core import FakeEffects, World
 
 NOON = datetime(2030, 1, 1, 12, tzinfo=UTC).timestamp()

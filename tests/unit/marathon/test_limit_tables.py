@@ -12,16 +12,16 @@ from pathlib import Path
 import msgspec.inspect as types
 import pytest
 
-from mesosctl import patterns
-from mesosctl.limits import InputLimit, LimitUnit, ServerLimits, parse_limits
-from mesosctl.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, put, with_instances
-from mesosctl.marathon_model.field_table import LIMIT_TABLES, MARATHON_LIMITS
-from mesosctl.marathon_model.job import JobSpec
-from mesosctl.marathon_model.validation_limits import excess
-from mesosctl.master_limits import MASTER_LIMITS
 from mesosctl.runtime.http import server
 from mesosctl.runtime.marathon.api import conventions
 from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS
+from mesosctl.shared import patterns
+from mesosctl.shared.limits import InputLimit, LimitUnit, ServerLimits, parse_limits
+from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, App, Group, Pod, parse_app, put, with_instances
+from mesosctl.shared.marathon_model.field_table import LIMIT_TABLES, MARATHON_LIMITS
+from mesosctl.shared.marathon_model.job import JobSpec
+from mesosctl.shared.marathon_model.validation_limits import excess
+from mesosctl.shared.master_limits import MASTER_LIMITS
 from tests import at_limits
 from tests.calls import calls
 from tests.unit.expected_files import assert_same

@@ -5,9 +5,6 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import Setup
-from mesosctl.marathon_model.job import ONE_OFF, JobSpec
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.marathon.api.alert_metrics import (
     SHOWN_SECONDS,
     STALLED_SECONDS,
@@ -19,6 +16,9 @@ from mesosctl.runtime.marathon.api.alert_metrics import (
 from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns, Run, RunTask
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import Setup
+from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit.marathon.test_jobs_api import NIGHTLY, job
 from tests.unit.marathon.test_marathon_core_diagnosis import APP, crash, crash_loop, diagnosis, launch
 from tests.unit.marathon.test_marathon_serving import SHOP, Cluster

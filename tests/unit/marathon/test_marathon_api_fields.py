@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from mesosctl.marathon_model import app_json, parse_app, parse_pod, pod_json, put
 from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import casualties
 from mesosctl.runtime.protocol.tasks import UNLIMITED
+from mesosctl.shared.marathon_model import app_json, parse_app, parse_pod, pod_json, put
 from tests.unit.marathon_api import Api, api_test
 
 APP = {"id": "/a", "cmd": "x", "cpus": 0.1, "mem": 32}

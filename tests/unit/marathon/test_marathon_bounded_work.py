@@ -11,15 +11,15 @@ from typing import Any
 
 import pytest
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import Group, Setup, ValidationError, parse_app, put, versioned
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.coordination.registry import FileStorage, MemoryStorage
 from mesosctl.runtime.marathon.core import launch_queue
 from mesosctl.runtime.marathon.core.set_aside import RETRY_SECONDS
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.fair_share import FairShare
 from mesosctl.runtime.marathon.options import Options
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model import Group, Setup, ValidationError, parse_app, put, versioned
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests import at_limits
 from tests.at_limits import APP
 from tests.calls import calls

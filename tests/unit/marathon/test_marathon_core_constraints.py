@@ -5,9 +5,9 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import Constraint, allows
 from mesosctl.runtime.marathon.core.offer_matching import agent_of, fits
 from mesosctl.runtime.protocol.resources import Attribute, Value
+from mesosctl.shared.marathon_model import Constraint, allows
 from tests.unit.marathon_core import offer
 
 A1 = agent_of(offer("a1", attributes={"rack": "r1"}, domain=("eu", "z1")))

@@ -7,14 +7,14 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import version_text
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.marathon_model.answers.release import PATIENCE, release_failure
 from mesosctl.runtime.marathon.core.diagnosis import OFFER_SECONDS
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import URL, Address
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import version_text
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, release_failure
 from tests.unit.marathon import test_marathon_pods as pods
 from tests.unit.marathon.test_marathon_residency import Site, database
 from tests.unit.marathon_api import Api, api_test

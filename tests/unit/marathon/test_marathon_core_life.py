@@ -8,8 +8,6 @@ import re
 
 import pytest
 
-from mesosctl.marathon_model import Setup
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, UnknownDeploymentError
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -22,6 +20,8 @@ from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.containers import ContainerInfo
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import Setup
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit.marathon_core import World, offer
 
 NGINX = json.loads("""{

@@ -8,13 +8,13 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import parse_app
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import DurationInfo, TimeInfo, Unavailability
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Form, Resources
+from mesosctl.shared.marathon_model import parse_app
 from tests.unit.marathon_core import offer
 
 NOW = 1000.0

@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import Group, ValidationError, apps, next_version, parse_group, versioned
 from mesosctl.runtime.marathon.core.deployments import plan
 from mesosctl.runtime.marathon.core.structs import Deployment
+from mesosctl.shared.marathon_model import Group, ValidationError, apps, next_version, parse_group, versioned
 from tests.unit.marathon_core import World
 
 V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"

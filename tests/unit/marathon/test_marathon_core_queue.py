@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import App, Constraint
 from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.offer_matching import agent_of
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
 from mesosctl.runtime.marathon.options import Options
+from mesosctl.shared.marathon_model import App, Constraint
 from tests.unit.marathon_core import World, offer
 
 APP: dict[str, Any] = {"cmd": "x", "cpus": 1, "mem": 10, "portDefinitions": []}

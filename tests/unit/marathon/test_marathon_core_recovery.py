@@ -7,7 +7,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import App, AppVersionInfo
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -21,6 +20,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Snapshot
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import TaskID, TimeInfo
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import App, AppVersionInfo
 from tests.unit.marathon_core import World
 
 SLEEP: dict[str, Any] = {"id": "sleep", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}

@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import Group
 from mesosctl.runtime.marathon.core.deployments import LockedError
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -28,6 +27,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, 
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import Group
 from tests.unit.marathon_core import START, FakeEffects, World
 
 HOSTS = ("a1", "a2", "a3")

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import apps, config_version
 from mesosctl.runtime.marathon.core.effects import ProbeResult
+from mesosctl.shared.marathon_model import apps, config_version
 from tests.unit.marathon.test_marathon_core_simulation import CHECK, RUNNING, STEPS, Cluster
 
 

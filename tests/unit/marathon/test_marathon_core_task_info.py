@@ -8,12 +8,12 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import parse_app
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, RemainingOffer
 from mesosctl.runtime.marathon.core.task_info import task_info
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.codec import MediaType, encode
 from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.shared.marathon_model import parse_app
 from tests.unit.marathon_core import offer
 
 BRIDGE = {"networks": [{"mode": "container/bridge"}]}

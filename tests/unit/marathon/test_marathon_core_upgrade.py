@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import App, AppVersionInfo, UpgradeStrategy
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView, reconcile
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import App, AppVersionInfo, UpgradeStrategy
 from tests.unit.marathon_core import World
 
 OLD, NEW = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"

@@ -12,7 +12,8 @@ from typing import Any
 import msgspec.inspect as types
 import pytest
 
-from mesosctl.marathon_model import (
+from mesosctl.runtime.flags.marathon import MarathonFlags
+from mesosctl.shared.marathon_model import (
     Pod,
     Setup,
     ValidationError,
@@ -24,10 +25,9 @@ from mesosctl.marathon_model import (
     refusals,
     unknown_fields,
 )
-from mesosctl.marathon_model.app_parser import AppForm
-from mesosctl.marathon_model.field_table import TABLES, Ignored, Implemented, OwnRole, ReadOnly, RefusedField
-from mesosctl.marathon_model.group_parser import GroupForm
-from mesosctl.runtime.flags.marathon import MarathonFlags
+from mesosctl.shared.marathon_model.app_parser import AppForm
+from mesosctl.shared.marathon_model.field_table import TABLES, Ignored, Implemented, OwnRole, ReadOnly, RefusedField
+from mesosctl.shared.marathon_model.group_parser import GroupForm
 from tests.unit.expected_files import assert_same
 
 ROOT = Path(__file__).parents[3]
@@ -294,7 +294,7 @@ def test_limits_and_ports_of_checks_are_validated(fields: Any, path: str) -> Non
 
 HEAD = """# Fields and flags of Marathon
 
-<!-- Generated from mesosctl/marathon_model/field_table.py and mesosctl/runtime/flags/marathon.py. CONTRIBUTING.md says how. -->
+<!-- Generated from mesosctl/shared/marathon_model/field_table.py and mesosctl/runtime/flags/marathon.py. CONTRIBUTING.md says how. -->
 
 Each field that an app, a pod or a group has in Marathon 1.5 to 1.11 is implemented, read-only, ignored for the reason given, or refused
 with status 422. Paths pass through lists, and `*` is a name that you choose.

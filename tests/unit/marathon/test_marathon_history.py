@@ -4,12 +4,12 @@ from __future__ import annotations
 
 import msgspec
 
-from mesosctl.marathon_model import Group
 from mesosctl.runtime.marathon.core import history
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, RootChanged
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import Group
 from tests.unit.marathon import test_marathon_pods as pods
 from tests.unit.marathon.test_marathon_core_diagnosis import APP, CHECK, crash, crash_loop, launch, told
 from tests.unit.marathon_api import Api, api_test

@@ -5,12 +5,12 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from mesosctl.marathon_model.answers.release import release_failure
-from mesosctl.marathon_model.answers.residents import MoveStage, Resident
 from mesosctl.runtime.marathon.core.residents import ResidentConflict
 from mesosctl.runtime.marathon.core.structs import Condition, Hold, Instance
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident
 from tests.unit.marathon.test_marathon_residency import Site, database, deployed, running, volume_of
 from tests.unit.marathon_api import Api, api_test
 

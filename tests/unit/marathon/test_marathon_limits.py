@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 from yarl import URL
 
-from mesosctl.marathon_model import admission, validate
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
+from mesosctl.shared.marathon_model import admission, validate
 from tests.unit.marathon.test_marathon_api_bad_input import CHANGES
 from tests.unit.marathon_api import Api, api_test, serving
 

@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import (
+from mesosctl.shared.marathon_model import (
     App,
     Group,
     InvalidJson,

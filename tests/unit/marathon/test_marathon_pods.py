@@ -6,7 +6,14 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import (
+from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Instance
+from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.marathon.store.archive import Archive
+from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.runtime.protocol.resources import Resource, Volume
+from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
+from mesosctl.runtime.resources import Resources
+from mesosctl.shared.marathon_model import (
     Group,
     Pod,
     find_pod,
@@ -18,13 +25,6 @@ from mesosctl.marathon_model import (
     validate_group,
     validate_pod,
 )
-from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Instance
-from mesosctl.runtime.marathon.options import Options
-from mesosctl.runtime.marathon.store.archive import Archive
-from mesosctl.runtime.protocol.offers import Offer
-from mesosctl.runtime.protocol.resources import Resource, Volume
-from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskState
-from mesosctl.runtime.resources import Resources
 from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
 

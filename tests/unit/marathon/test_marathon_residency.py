@@ -7,7 +7,6 @@ from typing import Any
 import msgspec
 import pytest
 
-from mesosctl.marathon_model import ValidationError
 from mesosctl.runtime.marathon.core.effects import InstanceChanged
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.runtime.marathon.options import Options
@@ -16,6 +15,7 @@ from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.marathon_model import ValidationError
 from tests.unit.marathon_core import World, offer
 
 OPTIONS = Options(role="store", principal="marathon")

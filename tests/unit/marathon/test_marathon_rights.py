@@ -15,10 +15,10 @@ import msgspec
 import pytest
 from aiohttp import web
 
-from mesosctl.logins import LoginEntry, format_logins, hash_password
-from mesosctl.marathon_model import App, parse_app, parse_pod
 from mesosctl.runtime.marathon.api import paths, rights, unprivileged
 from mesosctl.runtime.marathon.api.server import application
+from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
+from mesosctl.shared.marathon_model import App, parse_app, parse_pod
 from tests.unit.marathon_api import Answer, Api, serving
 
 KINDS = ("admin", "deploy", "read", "metrics", "framework", "agent", "ingress", "names")

@@ -10,11 +10,11 @@ import pytest
 
 from mesosctl.definitions.secret_values import read_value
 from mesosctl.errors import UsageError
-from mesosctl.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
 from mesosctl.runtime.marathon.core.effects import SecretChanged
 from mesosctl.runtime.marathon.core.secrets import SealedSecret, SecretStore, UnavailableSecretError
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store.archive import Archive
+from mesosctl.shared.marathon_model import MAX_SECRET_BYTES, Setup, ValidationError, admit, parse_app, parse_pod
 from tests.unit.marathon_core import World
 
 KEY, OTHER_KEY = b"k" * 32, b"o" * 32

@@ -8,12 +8,12 @@ import msgspec
 import pytest
 
 from mesosctl.inspection.apps.access import AppAccess
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.marathon_model.answers.release import PATIENCE, release_failure
-from mesosctl.marathon_model.answers.serving import IngressReport, RouteFault, route_key
-from mesosctl.marathon_model.answers.task_output import own_lines
 from mesosctl.runtime.marathon.core.serving import STALE_SECONDS
 from mesosctl.runtime.marathon.core.symptoms import LISTEN_SECONDS
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.release import PATIENCE, release_failure
+from mesosctl.shared.marathon_model.answers.serving import IngressReport, RouteFault, route_key
+from mesosctl.shared.marathon_model.answers.task_output import own_lines
 from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
 

@@ -9,7 +9,6 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, Group, put, remove
 from mesosctl.runtime.coordination.registry import MAX_VALUE_BYTES
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -31,6 +30,7 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.records import write
 from mesosctl.runtime.protocol.basics import TaskID
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model import App, Group, put, remove
 from tests.unit.marathon_core import World
 
 TINY: dict[str, Any] = {"cmd": "sleep 1", "cpus": 0.01, "mem": 1}

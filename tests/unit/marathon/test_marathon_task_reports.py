@@ -8,7 +8,6 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.marathon_model.validation import check_host_violations
 from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings, task_warnings
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.marathon.options import Options
@@ -17,6 +16,7 @@ from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import CHECK_HOST, KILLED_AFTER, label_value
+from mesosctl.shared.marathon_model.validation import check_host_violations
 from tests.unit.marathon_core import World
 
 OPTIONS = Options(role="store", principal="marathon")

@@ -11,7 +11,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from mesosctl.marathon_model import (
+from mesosctl.shared.marathon_model import (
     App,
     AppVersionInfo,
     Group,

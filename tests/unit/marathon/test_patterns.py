@@ -8,9 +8,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mesosctl import patterns
-from mesosctl.marathon_model import Constraint, allows
-from mesosctl.patterns import MatchOutcome, PatternError, check_pattern, match_whole
+from mesosctl.shared import patterns
+from mesosctl.shared.marathon_model import Constraint, allows
+from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, match_whole
 
 EXPRESSIONS = st.recursive(
     st.sampled_from(

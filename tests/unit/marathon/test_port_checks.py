@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import pytest
 
-from mesosctl.marathon_model.answers.release import release_failure
 from mesosctl.runtime.marathon.core.effects import ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS
+from mesosctl.shared.marathon_model.answers.release import release_failure
 from tests.unit.marathon_core import World
 
 REFUSED = ProbeResult(connected=False, refused=True)

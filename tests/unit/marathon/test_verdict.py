@@ -11,13 +11,20 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
-from mesosctl.marathon_model import Setup, app_json, parse_app, run_specs, same_config
-from mesosctl.marathon_model.answers.verdict import PATH, Change, Consequences, GainedAndLost, Verdict, VolumeChange
-from mesosctl.marathon_model.consequences import ClusterServices
-from mesosctl.marathon_model.edits import requests_of
-from mesosctl.marathon_model.ingress import IngressFacts
-from mesosctl.marathon_model.preview import preview
 from mesosctl.runtime.marathon.api.verdict import MOST_REQUESTS
+from mesosctl.shared.marathon_model import Setup, app_json, parse_app, run_specs, same_config
+from mesosctl.shared.marathon_model.answers.verdict import (
+    PATH,
+    Change,
+    Consequences,
+    GainedAndLost,
+    Verdict,
+    VolumeChange,
+)
+from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.edits import requests_of
+from mesosctl.shared.marathon_model.ingress import IngressFacts
+from mesosctl.shared.marathon_model.preview import preview
 from tests.unit.marathon.test_marathon_rights import Run, app, ask, flags, pod, run  # noqa: F401
 from tests.unit.marathon_api import Api, serving
 

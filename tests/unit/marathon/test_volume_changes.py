@@ -6,9 +6,9 @@ from typing import Any
 
 import pytest
 
-from mesosctl.marathon_model import App, app_json, parse_app, update_app
-from mesosctl.marathon_model.volume_changes import defined_sizes, volume_violations, with_kept_volumes
-from mesosctl.marathon_model.volume_names import volume_paths
+from mesosctl.shared.marathon_model import App, app_json, parse_app, update_app
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes, volume_violations, with_kept_volumes
+from mesosctl.shared.marathon_model.volume_names import volume_paths
 
 
 def file(sizes: dict[str, int], **persistent: str) -> dict[str, Any]:

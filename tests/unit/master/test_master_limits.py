@@ -10,11 +10,11 @@ import msgspec
 import msgspec.inspect as types
 import pytest
 
-from mesosctl.limits import LimitUnit, ServerLimits
 from mesosctl.runtime.master.validation.call_limits import LIMITED_FIELDS, check_limits
 from mesosctl.runtime.protocol.errors import Refusal
 from mesosctl.runtime.protocol.resources import WeightInfo
 from mesosctl.runtime.protocol.scheduler import Call
+from mesosctl.shared.limits import LimitUnit, ServerLimits
 from tests.unit.master_cluster import Cluster
 
 TASK = {"name": "t", "task_id": {"value": "t"}, "agent_id": {"value": "a"}}

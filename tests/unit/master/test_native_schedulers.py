@@ -11,7 +11,6 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.libprocess import link, messages
 from mesosctl.runtime.libprocess.address import Pid
@@ -27,6 +26,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.protocol.wire import WireMessage
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.tls import tls
+from mesosctl.shared.logins import LoginEntry
 from tests.authority import Authority
 from tests.unit.master.test_master_http import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK, RESOURCES

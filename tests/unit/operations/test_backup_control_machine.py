@@ -16,7 +16,7 @@ from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import read
 from mesosctl.model import Cluster
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import key_files as keys
+from mesosctl.operations.access import key_files as keys
 from mesosctl.operations.backup import control_machine
 from mesosctl.operations.backup.contents import BackupFile, Contents
 from mesosctl.security import vault

@@ -11,7 +11,7 @@ import pytest
 from mesosctl.errors import RefusedError
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Nodes, Znode
-from mesosctl.operations.restore import RestorePlan, check_lost
+from mesosctl.operations.recovery.restore import RestorePlan, check_lost
 from mesosctl.problems.accepted import Accepted
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, InstanceTask, Reservation, TaskAgent, VolumeRecord
 from mesosctl.runtime.marathon.store import records

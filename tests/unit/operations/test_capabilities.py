@@ -14,7 +14,7 @@ from mesosctl.model.distribution import CAPABILITIES, Capability, Clusterd, Mara
 from mesosctl.operations.apps import exec as app_exec
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data, Znode
-from mesosctl.operations.restore import check_programs
+from mesosctl.operations.recovery.restore import check_programs
 
 ROOT = Path(__file__).parents[3]
 PHRASES = {

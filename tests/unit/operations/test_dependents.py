@@ -11,9 +11,8 @@ from mesosctl.clients.residents import Residents
 from mesosctl.engine.limit import parse
 from mesosctl.errors import MesosctlError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.marathon_model.answers.residents import Resident
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import secure
+from mesosctl.operations.access import secure
 from mesosctl.operations.base import Impact, Operation, Outcome, Plan
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import after
@@ -21,6 +20,7 @@ from mesosctl.operations.runner import perform
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems.accepted import Accepted
 from mesosctl.security import vault
+from mesosctl.shared.marathon_model.answers.residents import Resident
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_workload import APPS, FakeWorkload
 

@@ -14,11 +14,11 @@ from mesosctl.clients.errors import Locked
 from mesosctl.clients.master import Agent, Master
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.model import Cluster, Host
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.apps import drain_plan
 from mesosctl.operations.apps.drain import Drain
+from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
 

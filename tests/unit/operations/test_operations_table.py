@@ -31,28 +31,21 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import assumed
 from mesosctl.inspection import status
 from mesosctl.inventory.load import load_inventory
-from mesosctl.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
-from mesosctl.operations import (
-    recover_quorum,
-    recover_vault,
-    remove,
-    replace,
-    runner,
-    unlock,
-    users,
-    volume_transfer,
-    volumes,
-    without_backup,
-)
+from mesosctl.operations import runner
+from mesosctl.operations.access import users
 from mesosctl.operations.backup import trees, znodes
 from mesosctl.operations.backup import volumes as volume_backup
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.events import Events
+from mesosctl.operations.hosts import remove, replace, unlock
+from mesosctl.operations.recovery import recover_quorum, recover_vault, without_backup
+from mesosctl.operations.storage import volume_transfer, volumes
 from mesosctl.operations.upgrade import forward
 from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
+from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
 from mesosctl.transport.http import HttpAnswer
 from tests.unit.cli.test_dry_run import commands
 from tests.unit.expected_files import assert_same

@@ -10,12 +10,12 @@ from mesosctl.cli.maintain.patch import _plan_lines
 from mesosctl.clients.jobs import ActiveRun
 from mesosctl.clients.master import Agent
 from mesosctl.clients.workloads import Replica, Workload
-from mesosctl.marathon_model import Constraint
 from mesosctl.model import Host, Role
 from mesosctl.operations.patch.batches import Occupancy, largest, next_batch
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.operation import PatchPlan
 from mesosctl.operations.patch.planning import Turn
+from mesosctl.shared.marathon_model import Constraint
 
 NAMES = [f"a{number}" for number in range(1, 21)]
 

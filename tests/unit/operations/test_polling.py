@@ -4,7 +4,7 @@ from unittest.mock import Mock
 
 import pytest
 
-from mesosctl import polling
+from mesosctl.support import polling
 
 
 class Clock:

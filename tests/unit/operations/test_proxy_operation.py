@@ -7,8 +7,8 @@ import pytest
 
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import proxy_present, proxy_trial
+from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
-from mesosctl.report import HostFailure
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 

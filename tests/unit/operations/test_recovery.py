@@ -21,10 +21,10 @@ from mesosctl.inspection import disasters
 from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory.load import load_inventory
-from mesosctl.operations import orphaned_workloads, recover_quorum, restore
 from mesosctl.operations.backup import server_files, trees, znodes
 from mesosctl.operations.backup.contents import Data, Znode
 from mesosctl.operations.backup.server_files import ServerState
+from mesosctl.operations.recovery import orphaned_workloads, recover_quorum, restore
 from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.security import vault
 from mesosctl.tasks.mesos.configuration import agent_flags

@@ -16,9 +16,10 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.cli import main
-from mesosctl.operations import replace, secure
+from mesosctl.operations.access import secure
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
+from mesosctl.operations.hosts import replace
 from tests.unit import fake_hosts
 from tests.unit.marathon.test_marathon_residency import database
 from tests.unit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
@@ -80,7 +81,7 @@ class Trial:
         patch.setattr("mesosctl.operations.apps.drain.runs_by_host", lambda *_: {})
         patch.setattr("mesosctl.operations.upgrade.steps.refuse_upgrade", Mock())
         patch.setattr("mesosctl.clients.residents.UNCHECKED_SECONDS", 0)
-        patch.setattr("mesosctl.operations.volume_moves.PREFERRED_SECONDS", 3)
+        patch.setattr("mesosctl.operations.storage.volume_moves.PREFERRED_SECONDS", 3)
         patch.setattr(replace, "scan", lambda *_: [])
         patch.setattr(secure, "_give_data", Mock())
 

@@ -16,11 +16,13 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model.state import ClusterState
-from mesosctl.operations import replace, secure, workflow
+from mesosctl.operations import workflow
+from mesosctl.operations.access import secure
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.operations.context import Context
+from mesosctl.operations.hosts import replace
 from mesosctl.operations.refusals import refuse
 from mesosctl.operations.runner import perform
 from mesosctl.operations.upgrade import steps as upgrade

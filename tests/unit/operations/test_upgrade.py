@@ -11,6 +11,7 @@ from mesosctl.cli.output import versions
 from mesosctl.errors import RefusedError
 from mesosctl.facts import assumed
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.operations.upgrade.canary import with_canaries
 from mesosctl.operations.upgrade.steps import (
     Former,
@@ -20,7 +21,6 @@ from mesosctl.operations.upgrade.steps import (
     refuse_unfinalized,
     refuse_upgrade,
 )
-from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.tasks.mesos.agent import AgentState
 from mesosctl.tasks.status import HostStatus, ServiceState
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember

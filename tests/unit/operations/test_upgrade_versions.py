@@ -14,10 +14,10 @@ from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import MesosPackages, MesosTarball, Tarball
+from mesosctl.model.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.operations.upgrade import choice
 from mesosctl.operations.upgrade.package_versions import HostPackages, PackageVersion, named, read, turn
 from mesosctl.operations.upgrade.steps import Former, upgrade_steps
-from mesosctl.report import HostReport, Report, Result, StageResult, Status
 from mesosctl.resources.types import Packages, PackageVersions, Resource, Service
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.component import ZooKeeperMember

@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.operations import volume_file
-from mesosctl.operations.volume_file import BLOCK, TarSource, TarTarget
+from mesosctl.operations.storage import volume_file
+from mesosctl.operations.storage.volume_file import BLOCK, TarSource, TarTarget
 
 ROWS = b"row\n" * 600_000
 

@@ -11,9 +11,9 @@ from mesosctl.clients.errors import NotFound
 from mesosctl.clients.workloads import Replica
 from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError
-from mesosctl.operations import volume_moves
 from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.context import Context, Ledger
+from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.marathon.test_marathon_residency import database

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
-from mesosctl.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
+from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.operations.test_runner import hosts, master, mesosctl  # noqa: F401
 from tests.unit.operations.test_volume_commands import agents, live, report, trashed  # noqa: F401

@@ -5,7 +5,7 @@ from dataclasses import FrozenInstanceError, field, replace
 
 import pytest
 
-from mesosctl.frozen import frozen
+from mesosctl.support.frozen import frozen
 
 
 @frozen()

@@ -23,20 +23,20 @@ from mesosctl.inspection.check import security
 from mesosctl.inventory.initial import initial, targets
 from mesosctl.inventory.load import load_inventory, read
 from mesosctl.inventory.spec import HARDENING
-from mesosctl.logins import LoginEntry, parse_logins, verify_password
 from mesosctl.model import Cluster, Keys
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import METRICS
-from mesosctl.operations import agent_logins, secure
+from mesosctl.operations.access import agent_logins, secure
 from mesosctl.problems import Severity
 from mesosctl.resources.types import Block, File
 from mesosctl.runtime import tls
 from mesosctl.runtime.authorization import OBJECTS
 from mesosctl.security import vault
 from mesosctl.security.vault_merge import merged
+from mesosctl.shared.logins import LoginEntry, parse_logins, verify_password
 from mesosctl.tasks import ssh_keys
+from mesosctl.tasks.earlier_releases import shared_login
 from mesosctl.tasks.mesos import configuration as mesos
-from mesosctl.tasks.mesos import shared_login
 from mesosctl.tasks.safety_checks import agents
 
 HOSTS = {

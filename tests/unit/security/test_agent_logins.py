@@ -6,9 +6,9 @@ from dataclasses import replace
 import pytest
 
 from mesosctl.facts.mesos import Configured, LoginFacts
-from mesosctl.logins import parse_logins
-from mesosctl.operations import secure
+from mesosctl.operations.access import secure
 from mesosctl.security import vault
+from mesosctl.shared.logins import parse_logins
 from mesosctl.tasks.mesos.configuration import configuration_directory
 from tests.unit.operations.test_runner import cli, cluster, hosts, master, mesosctl  # noqa: F401
 from tests.unit.security.test_recover_vault import lose_state, run, state  # noqa: F401

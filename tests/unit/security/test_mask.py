@@ -15,9 +15,9 @@ from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from cryptography.hazmat.primitives.asymmetric.types import PrivateKeyTypes
 
 from mesosctl.engine import audit
-from mesosctl.mask import HIDDEN, Mask
 from mesosctl.model import Cluster, Proxy, ProxyUrl, Secret
-from mesosctl.report import Report
+from mesosctl.model.report import Report
+from mesosctl.settings.mask import HIDDEN, Mask
 
 
 @pytest.fixture

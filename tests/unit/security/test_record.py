@@ -12,7 +12,8 @@ from mesosctl.facts.record import RecordFacts
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import read_bytes
 from mesosctl.model.record import Record, format_record, parse_record
-from mesosctl.tasks.record import earlier, members, revision
+from mesosctl.tasks.earlier_releases import without_record
+from mesosctl.tasks.record import members, revision
 
 STORED = {
     "id": "3f9c",
@@ -86,7 +87,9 @@ def test_a_deleted_host_is_listed_again_with_its_settings(text, tmp_path):
 
 
 def test_an_earlier_release_adds_revocations_and_takes_none_back():
-    merged = earlier.with_revocations(RECORD, [server(seeds='{"revoked": [["a1", ["aa"], 0]]}'), server(seeds="{")])
+    merged = without_record.with_revocations(
+        RECORD, [server(seeds='{"revoked": [["a1", ["aa"], 0]]}'), server(seeds="{")]
+    )
     assert [gone.host for gone in merged.revoked] == ["a2", "a1"]
     assert (merged.members, merged.issued) == ((), ())
 
@@ -96,5 +99,5 @@ def test_a_master_that_only_the_configuration_names_is_a_member():
         return replace(server(), mesos=MesosFacts(installed=frozenset({"mesos-master"}), masters=addresses))
 
     masters = [master("192.0.2.11", "192.0.2.12"), master("192.0.2.11", "192.0.2.12", "192.0.2.13")]
-    merged = earlier.with_members(Record(id="3f9c", name="shop"), masters, ["192.0.2.11"])
+    merged = without_record.with_members(Record(id="3f9c", name="shop"), masters, ["192.0.2.11"])
     assert merged.roles == {"192.0.2.12": ("master",)}

@@ -15,7 +15,8 @@ from mesosctl.inspection import status
 from mesosctl.model import Role
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import authorities
-from mesosctl.operations import recover_vault, secure
+from mesosctl.operations.access import secure
+from mesosctl.operations.recovery import recover_vault
 from mesosctl.security import vault
 from mesosctl.tasks import identity
 from mesosctl.tasks.mesos.configuration import configuration_directory

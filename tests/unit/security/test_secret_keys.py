@@ -10,7 +10,6 @@ from mesosctl.cli.common import RunOptions
 from mesosctl.cli.session import Session
 from mesosctl.errors import RefusedError
 from mesosctl.inventory.load import load_inventory
-from mesosctl.mask import Mask
 from mesosctl.model.secret_keys import parse_keys
 from mesosctl.operations.backup import secret_keys, trees
 from mesosctl.operations.backup.contents import Data
@@ -18,6 +17,7 @@ from mesosctl.operations.base import Operation, Outcome, Plan
 from mesosctl.resources.types import File
 from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store import records
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks.marathon.secret_keys import resources
 from tests.unit.cli.test_cli_outcome import PHRASE, cli, document  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts

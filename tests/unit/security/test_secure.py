@@ -22,8 +22,6 @@ from mesosctl.inspection.doctor import diagnose
 from mesosctl.inspection.status import ClusterStatus
 from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory, read
-from mesosctl.logins import parse_logins, verify_password
-from mesosctl.mask import Mask
 from mesosctl.model import Cluster, Role
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.backup import control_machine
@@ -31,6 +29,8 @@ from mesosctl.resources.types import Command, File
 from mesosctl.runtime.marathon import tls as marathon_tls
 from mesosctl.runtime.tls import tls
 from mesosctl.security import vault
+from mesosctl.settings.mask import Mask
+from mesosctl.shared.logins import parse_logins, verify_password
 from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.tasks.components import open_ports
 from mesosctl.tasks.marathon import configuration as marathon

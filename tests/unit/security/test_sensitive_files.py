@@ -15,11 +15,11 @@ import pytest
 
 from mesosctl.facts import assumed
 from mesosctl.inventory.load import load_inventory
-from mesosctl.mask import Mask
 from mesosctl.model import Proxy, Zookeeper
 from mesosctl.resources.program import PLAN, Mode, compile_program
 from mesosctl.resources.reader import SECRET, ResultReader
 from mesosctl.resources.types import Block, File, FileReverted, Resource
+from mesosctl.settings.mask import Mask
 from mesosctl.tasks import STAGES, resources_of
 
 OLD = "old-secret\n"

@@ -10,10 +10,10 @@ import pytest
 
 from mesosctl.facts.mesos import Configured, MesosFacts
 from mesosctl.inventory.load import load_inventory
-from mesosctl.logins import parse_logins, verify_password
 from mesosctl.model.users import parse_users
 from mesosctl.resources.types import Service
 from mesosctl.security import vault
+from mesosctl.shared.logins import parse_logins, verify_password
 from tests.unit.cli.test_cli_outcome import PHRASE, cli, document  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 

@@ -14,10 +14,10 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from mesosctl.logins import LoginEntry, format_logins, hash_password, is_slow, parse_logins, verify_password
 from mesosctl.runtime.http import audit, logins
 from mesosctl.runtime.http.logins import Logins, login_of
 from mesosctl.runtime.http.server import application, serve
+from mesosctl.shared.logins import LoginEntry, format_logins, hash_password, is_slow, parse_logins, verify_password
 
 FAST = hash_password("pw", b"salt", generated=True)
 OTHER = hash_password("new", b"salt", generated=True)

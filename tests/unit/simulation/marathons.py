@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from random import Random
 from typing import Any
 
-from mesosctl.limits import ServerLimits
 from mesosctl.runtime.marathon.core.effects import Probe, ProbeResult, StateChange
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.options import Options
@@ -18,6 +17,7 @@ from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.offers import Filters, Offer
 from mesosctl.runtime.protocol.scheduler import Call, Event
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.limits import ServerLimits
 from tests.unit.simulation.books import Books
 from tests.unit.simulation.coordination import ZooKeeper
 from tests.unit.simulation.schedulers import Framework, Scheduler

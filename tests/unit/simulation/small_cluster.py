@@ -11,13 +11,13 @@ from unittest import mock
 
 from msgspec.structs import replace
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import Setup, admit, parse_app, parse_pod, put
-from mesosctl.marathon_model.job_admission import admit_job
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import TaskInfo
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model import Setup, admit, parse_app, parse_pod, put
+from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit.simulation import executors
 from tests.unit.simulation.agents import Host
 from tests.unit.simulation.books import Books

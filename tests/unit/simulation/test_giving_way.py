@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 
-from mesosctl.marathon_model import Group, Setup, app_json, versioned
-from mesosctl.marathon_model.edits import Edit, TreeDraft
-from mesosctl.marathon_model.stated_strategy import states_strategy
 from mesosctl.runtime.marathon.core.structs import Condition, Goal
+from mesosctl.shared.marathon_model import Group, Setup, app_json, versioned
+from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
+from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 from tests.unit.simulation.agents import Host
 from tests.unit.simulation.small_cluster import Json, SmallCluster, small_cluster
 

@@ -12,7 +12,6 @@ from unittest import mock
 import pytest
 from msgspec.structs import replace
 
-from mesosctl.marathon_model.volume_changes import defined_sizes
 from mesosctl.runtime.agent.records import UnusableVolume
 from mesosctl.runtime.marathon.core.offer_resources import size_of, volumes_by_id
 from mesosctl.runtime.marathon.core.resizing import KEEP_SECONDS
@@ -20,6 +19,7 @@ from mesosctl.runtime.marathon.core.structs import Condition, VolumeRecord
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.master import accept_offers
 from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 from tests.unit.simulation import marathons
 from tests.unit.simulation.agents import AgentProcess
 from tests.unit.simulation.books import amounts

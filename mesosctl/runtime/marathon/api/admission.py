@@ -17,22 +17,6 @@ from typing import NamedTuple
 from aiohttp import web
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import (
-    Group,
-    ModelError,
-    RunSpec,
-    ValidationError,
-    Violation,
-    assign_service_ports,
-    same_config,
-    secret_sources,
-)
-from mesosctl.marathon_model.answers.verdict import Code, Finding
-from mesosctl.marathon_model.edits import Edit, TreeDraft
-from mesosctl.marathon_model.group import find_spec, touched
-from mesosctl.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
-from mesosctl.marathon_model.review import ChangeReview
-from mesosctl.marathon_model.validation_limits import change_excess, tree_excess
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import Context, caller, flag
 from mesosctl.runtime.marathon.api.errors import TOO_MANY_DEPLOYMENTS
@@ -49,6 +33,22 @@ from mesosctl.runtime.marathon.api.rights import (
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, reverted
 from mesosctl.runtime.marathon.core.marathon import PlannedUpdate
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
+from mesosctl.shared.marathon_model import (
+    Group,
+    ModelError,
+    RunSpec,
+    ValidationError,
+    Violation,
+    assign_service_ports,
+    same_config,
+    secret_sources,
+)
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
+from mesosctl.shared.marathon_model.group import find_spec, touched
+from mesosctl.shared.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
+from mesosctl.shared.marathon_model.review import ChangeReview
+from mesosctl.shared.marathon_model.validation_limits import change_excess, tree_excess
 
 _Check = Callable[[], None]
 """Raises ModelError."""

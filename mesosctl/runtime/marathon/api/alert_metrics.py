@@ -9,13 +9,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from mesosctl.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
-from mesosctl.marathon_model.answers.release import CRASHES
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
-from mesosctl.marathon_model.job import ONE_OFF, JobSpec
 from mesosctl.runtime.http.prometheus import Exposition
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run
 from mesosctl.runtime.marathon.core.symptoms import describe_unserved, unserved
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus, Diagnosis, WaitsFor
+from mesosctl.shared.marathon_model.answers.release import CRASHES
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec
 
 SHOWN_SECONDS = 60
 """A failed or missed run is reported at least this long, so that a quick success cannot hide it between two scrapes."""

@@ -7,7 +7,6 @@ from functools import partial
 
 from aiohttp import web
 
-from mesosctl.marathon_model import App, apps, find_group
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, deployed, flag, long_answer
@@ -16,6 +15,7 @@ from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app, unknown_
 from mesosctl.runtime.marathon.api.tasks import table
 from mesosctl.runtime.marathon.api.views import Json, task_view, tasks_of
 from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.shared.marathon_model import App, apps, find_group
 
 Apps = list[App]
 Instances = list[Instance]

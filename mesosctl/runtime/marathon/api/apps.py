@@ -7,16 +7,6 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.marathon_model import (
-    App,
-    InvalidJson,
-    Violation,
-    app_json,
-    apps,
-    find_app,
-    find_group,
-)
-from mesosctl.marathon_model.edits import Edit, Presence, id_of
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.app_tasks import AppTasks
@@ -37,6 +27,16 @@ from mesosctl.runtime.marathon.api.selectors import selector
 from mesosctl.runtime.marathon.api.views import COUNTS, DEPLOYMENTS, LAST_FAILURE, TASKS, app_view, embeds
 from mesosctl.runtime.marathon.core.structs import Deployment
 from mesosctl.runtime.url_credentials import without_url_credentials
+from mesosctl.shared.marathon_model import (
+    App,
+    InvalidJson,
+    Violation,
+    app_json,
+    apps,
+    find_app,
+    find_group,
+)
+from mesosctl.shared.marathon_model.edits import Edit, Presence, id_of
 
 PATH = "/v2/apps"
 _ALL = "*"

@@ -12,15 +12,6 @@ from typing import Any, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import (
-    Setup,
-    ValidationError,
-    Violation,
-    unknown_fields,
-)
-from mesosctl.marathon_model.field_table import Kind
-from mesosctl.marathon_model.validation_limits import request_excess
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.http.answers import body_response, long_response, without_collection
 from mesosctl.runtime.http.logins import login_of
@@ -40,6 +31,15 @@ from mesosctl.runtime.marathon.leader import MarathonLeadership
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.marathon.store.writer import Writer
 from mesosctl.runtime.marathon.task_users import TaskUsers
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model import (
+    Setup,
+    ValidationError,
+    Violation,
+    unknown_fields,
+)
+from mesosctl.shared.marathon_model.field_table import Kind
+from mesosctl.shared.marathon_model.validation_limits import request_excess
 
 T = TypeVar("T")
 LIMITS = web.AppKey("limits", ServerLimits)

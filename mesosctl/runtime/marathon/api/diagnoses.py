@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.marathon_model import ValidationError, Violation, absolute
-from mesosctl.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
 from mesosctl.runtime.marathon.api.context import Context, answer, flag
+from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
+from mesosctl.shared.marathon_model.answers.diagnosis import TROUBLED, AppStatus, DiagnosesAnswer
 
 
 class Diagnoses:

@@ -9,9 +9,9 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from mesosctl.marathon_model import ModelError
 from mesosctl.runtime.marathon.core.deployments import LockedError, TooManyDeploymentsError, UnknownDeploymentError
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.marathon_model import ModelError
 
 log = logging.getLogger(__name__)
 

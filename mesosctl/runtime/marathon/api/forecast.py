@@ -15,9 +15,6 @@ import aiohttp
 import msgspec
 from aiohttp import hdrs
 
-from mesosctl.marathon_model import RunSpec
-from mesosctl.marathon_model.answers.verdict import Code, Finding
-from mesosctl.marathon_model.stated_strategy import states_strategy
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster
 from mesosctl.runtime.marathon.core.obstacles import STOP_OLD_FIRST, no_room
@@ -30,6 +27,9 @@ from mesosctl.runtime.protocol.basics import FrameworkID, OfferID
 from mesosctl.runtime.protocol.master import Response
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.resources import Resources
+from mesosctl.shared.marathon_model import RunSpec
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 
 _TIMEOUT = aiohttp.ClientTimeout(total=3)
 _Agent = Response.GetAgents.Agent

@@ -7,18 +7,6 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.marathon_model import (
-    Group,
-    InvalidJson,
-    Pod,
-    Violation,
-    absolute,
-    apps,
-    find_group,
-    version_text,
-)
-from mesosctl.marathon_model.edits import Edit, Presence
-from mesosctl.marathon_model.group import ROOT
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
@@ -29,6 +17,18 @@ from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.pod_views import pod_status
 from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.api.views import app_view, embeds
+from mesosctl.shared.marathon_model import (
+    Group,
+    InvalidJson,
+    Pod,
+    Violation,
+    absolute,
+    apps,
+    find_group,
+    version_text,
+)
+from mesosctl.shared.marathon_model.edits import Edit, Presence
+from mesosctl.shared.marathon_model.group import ROOT
 
 PATH = "/v2/groups"
 _DEFAULT = ("group.groups", "group.apps", "group.pods")

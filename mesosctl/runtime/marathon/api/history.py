@@ -10,10 +10,10 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.marathon_model import absolute, find_group, version_text
 from mesosctl.runtime.marathon.api.context import Context, answer, number
 from mesosctl.runtime.marathon.api.errors import unknown_app
 from mesosctl.runtime.marathon.core.structs import HistoryEvent
+from mesosctl.shared.marathon_model import absolute, find_group, version_text
 
 _DEFAULT_LIMIT = 200
 _MAX_LIMIT = 1000

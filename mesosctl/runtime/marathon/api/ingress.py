@@ -16,13 +16,13 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model import Group, Pod, ValidationError, Violation, absolute
-from mesosctl.marathon_model.answers.serving import IngressReport, route_key
-from mesosctl.marathon_model.ingress import pod_problems
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.shared.marathon_model import Group, Pod, ValidationError, Violation, absolute
+from mesosctl.shared.marathon_model.answers.serving import IngressReport, route_key
+from mesosctl.shared.marathon_model.ingress import pod_problems
 
 WAIT_SECONDS = 5.0
 """Less than a follower waits for the leader's answer."""

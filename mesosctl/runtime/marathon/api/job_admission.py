@@ -7,17 +7,17 @@ import time
 from aiohttp import web
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import ModelError, ValidationError, Violation, field_table
-from mesosctl.marathon_model.answers.verdict import Code, Finding
-from mesosctl.marathon_model.edits import Presence
-from mesosctl.marathon_model.errors import RefusedEdit
-from mesosctl.marathon_model.job import JobSchedule, JobSpec, job_app, job_path
-from mesosctl.marathon_model.job_admission import admit_job, admit_schedule, in_job
-from mesosctl.marathon_model.review import ChangeReview
-from mesosctl.marathon_model.validation_limits import room_for_one_more
 from mesosctl.runtime.marathon import cron
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.rights import require_own, require_unprivileged_job
+from mesosctl.shared.marathon_model import ModelError, ValidationError, Violation, field_table
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
+from mesosctl.shared.marathon_model.edits import Presence
+from mesosctl.shared.marathon_model.errors import RefusedEdit
+from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, job_app, job_path
+from mesosctl.shared.marathon_model.job_admission import admit_job, admit_schedule, in_job
+from mesosctl.shared.marathon_model.review import ChangeReview
+from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 _SCHEDULE = "/schedules(0)"
 

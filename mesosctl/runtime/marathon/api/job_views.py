@@ -6,8 +6,13 @@ from collections.abc import Collection
 
 from msgspec.structs import asdict
 
-from mesosctl.marathon_model import version_text
-from mesosctl.marathon_model.answers.jobs import (
+from mesosctl.runtime.http.prometheus import Exposition
+from mesosctl.runtime.marathon.core.job_runner import JobRunner
+from mesosctl.runtime.marathon.core.job_runs import is_unreachable
+from mesosctl.runtime.marathon.core.job_structs import JobState, Run
+from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.shared.marathon_model import version_text
+from mesosctl.shared.marathon_model.answers.jobs import (
     FinishedRun,
     JobStatus,
     MissedTimes,
@@ -18,12 +23,7 @@ from mesosctl.marathon_model.answers.jobs import (
     RunTaskStatus,
     ScheduleStatus,
 )
-from mesosctl.marathon_model.job import JobSpec, job_json
-from mesosctl.runtime.http.prometheus import Exposition
-from mesosctl.runtime.marathon.core.job_runner import JobRunner
-from mesosctl.runtime.marathon.core.job_runs import is_unreachable
-from mesosctl.runtime.marathon.core.job_structs import JobState, Run
-from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.shared.marathon_model.job import JobSpec, job_json
 
 _METRIC = "service.mesosphere.marathon.job"
 

@@ -8,9 +8,6 @@ from collections.abc import Iterable
 from aiohttp import web
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import ValidationError, Violation
-from mesosctl.marathon_model.edits import Presence
-from mesosctl.marathon_model.job import JobSchedule, JobSpec, job_json
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.marathon.api.context import Context, answer, body, caller, flag
 from mesosctl.runtime.marathon.api.errors import ApiError
@@ -18,6 +15,9 @@ from mesosctl.runtime.marathon.api.job_admission import JobAdmission, read_sched
 from mesosctl.runtime.marathon.api.job_views import job_view, run_view, schedule_views
 from mesosctl.runtime.marathon.core.job_runner import MOST_ACTIVE_RUNS, JobRunner, TooManyRunsError
 from mesosctl.runtime.marathon.core.job_structs import Run
+from mesosctl.shared.marathon_model import ValidationError, Violation
+from mesosctl.shared.marathon_model.edits import Presence
+from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec, job_json
 
 _JOB = "/v1/jobs/{job}"
 _WITH_SCHEDULES = "/v0/scheduled-jobs"

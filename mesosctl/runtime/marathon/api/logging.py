@@ -9,9 +9,9 @@ from typing import Annotated, Literal
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model import ValidationError, Violation
-from mesosctl.marathon_model.json_reader import read
 from mesosctl.runtime.marathon.api.context import Context, answer, body
+from mesosctl.shared.marathon_model import ValidationError, Violation
+from mesosctl.shared.marathon_model.json_reader import read
 
 PATH = "/logging"
 ROOT = "ROOT"

@@ -9,8 +9,6 @@ from typing import Any
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import ValidationError, Violation, absolute
-from mesosctl.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
 from mesosctl.runtime.marathon.api.context import Context, answer, flag, number
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.job_views import log_sources
@@ -19,6 +17,8 @@ from mesosctl.runtime.marathon.api.sandboxes import SandboxFile, open_file
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.shared.marathon_model import ValidationError, Violation, absolute
+from mesosctl.shared.marathon_model.answers.task_output import SEARCHED_LINES, own_lines
 
 FILES = ("stdout", "stderr")
 MAX_BYTES = 2**20

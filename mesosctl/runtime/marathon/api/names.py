@@ -15,9 +15,13 @@ from collections.abc import Iterator
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model import App, Group, RunSpec, absolute
-from mesosctl.marathon_model.ingress import Upstream
-from mesosctl.marathon_model.names import (
+from mesosctl.runtime.marathon.api.context import Context, answer
+from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.runtime.marathon.core.marathon import Marathon
+from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.shared.marathon_model import App, Group, RunSpec, absolute
+from mesosctl.shared.marathon_model.ingress import Upstream
+from mesosctl.shared.marathon_model.names import (
     DOMAIN,
     VIP_DOMAIN,
     NamedApp,
@@ -32,10 +36,6 @@ from mesosctl.marathon_model.names import (
     task_name,
     vip_labels,
 )
-from mesosctl.runtime.marathon.api.context import Context, answer
-from mesosctl.runtime.marathon.api.rights import limited_login
-from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.core.structs import Condition, Instance
 
 WAIT_SECONDS = 5.0
 """Less than a follower waits for the leader's answer."""

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry
-from mesosctl.marathon_model import App, Group, RunSpec, same_config
-from mesosctl.marathon_model.app import AppVersionInfo
-from mesosctl.marathon_model.group import put_all, touched
 from mesosctl.runtime.marathon.api.rights import privileges_for
 from mesosctl.runtime.marathon.api.unprivileged import can_be_kept_from_root
 from mesosctl.runtime.marathon.task_users import TaskUsers
+from mesosctl.shared.logins import LoginEntry
+from mesosctl.shared.marathon_model import App, Group, RunSpec, same_config
+from mesosctl.shared.marathon_model.app import AppVersionInfo
+from mesosctl.shared.marathon_model.group import put_all, touched
 
 
 def with_never_root(old: Group, new: Group, login: LoginEntry | None, users: TaskUsers) -> Group:

@@ -11,11 +11,6 @@ from collections.abc import Iterator
 
 from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute, secret_sources
-from mesosctl.marathon_model.answers import ports
-from mesosctl.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
-from mesosctl.marathon_model.ingress import pod_problems
-from mesosctl.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
 from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.api.names import NameRoutes
@@ -24,6 +19,11 @@ from mesosctl.runtime.marathon.api.task_warnings import task_warnings
 from mesosctl.runtime.marathon.core.history import task_places
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.reservation_fit import recorded_volumes
+from mesosctl.shared.marathon_model import Pod, RunSpec, ValidationError, Violation, absolute, secret_sources
+from mesosctl.shared.marathon_model.answers import ports
+from mesosctl.shared.marathon_model.answers.status import AppOverview, AppWarning, InstanceVolume, WarningCode
+from mesosctl.shared.marathon_model.ingress import pod_problems
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, NamedApp
 
 
 class OverviewRoutes:

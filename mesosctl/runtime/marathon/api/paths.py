@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from aiohttp import web
 
-from mesosctl.marathon_model import absolute
+from mesosctl.shared.marathon_model import absolute
 
 Handlers = Mapping[str, Callable[..., Awaitable[web.StreamResponse]]]
 """Handlers by method. They get the request and the groups of the pattern."""

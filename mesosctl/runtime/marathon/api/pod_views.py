@@ -12,13 +12,13 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, config_version, pod_json, seconds, version_text
-from mesosctl.marathon_model.pod import PodContainer
 from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.offer_matching import demands
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance, InstanceTask
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model import Pod, config_version, pod_json, seconds, version_text
+from mesosctl.shared.marathon_model.pod import PodContainer
 
 Json = dict[str, Any]
 

@@ -7,16 +7,6 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.marathon_model import (
-    InvalidJson,
-    Pod,
-    ValidationError,
-    Violation,
-    find_pod,
-    pod_json,
-    pods,
-)
-from mesosctl.marathon_model.edits import Edit, Presence, id_of
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
@@ -34,6 +24,16 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.paths import routes_below
 from mesosctl.runtime.marathon.api.pod_views import PATH, killed_instance, pod_status
 from mesosctl.runtime.marathon.core.structs import Deployment, Instance
+from mesosctl.shared.marathon_model import (
+    InvalidJson,
+    Pod,
+    ValidationError,
+    Violation,
+    find_pod,
+    pod_json,
+    pods,
+)
+from mesosctl.shared.marathon_model.edits import Edit, Presence, id_of
 
 Json = dict[str, Any]
 

@@ -8,7 +8,6 @@ from typing import Any
 
 from aiohttp import web
 
-from mesosctl.marathon_model import Pod, RunSpec, absolute, app_json, pod_json, version_text
 from mesosctl.runtime.http.answers import empty_response
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.context import Context, long_answer
@@ -17,6 +16,7 @@ from mesosctl.runtime.marathon.api.rights import require_own
 from mesosctl.runtime.marathon.core.structs import QueueItem, UnusedOffer
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
+from mesosctl.shared.marathon_model import Pod, RunSpec, absolute, app_json, pod_json, version_text
 
 Json = dict[str, Any]
 

@@ -8,10 +8,10 @@ import aiohttp
 import msgspec
 from aiohttp import hdrs
 
-from mesosctl.marathon_model.answers.status import InstanceUse
 from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.sandboxes import LeadingMaster, executor_ids
 from mesosctl.runtime.marathon.core.structs import TaskPlace
+from mesosctl.shared.marathon_model.answers.status import InstanceUse
 
 MOST_AGENTS = 50
 """Asked for one request. Each of them measures all its containers."""

@@ -13,11 +13,11 @@ import msgspec
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler
 
-from mesosctl.logins import LoginEntry
-from mesosctl.marathon_model.job import job_path
 from mesosctl.runtime.hidden_values import ValueKind, visible
 from mesosctl.runtime.http.answers import body_response
 from mesosctl.runtime.marathon.api.rights import limited_login
+from mesosctl.shared.logins import LoginEntry
+from mesosctl.shared.marathon_model.job import job_path
 
 _PROGRAMS = ("names", "ingress")
 """Logins that can read only their own route, whose answer they need as it is."""

@@ -7,11 +7,11 @@ from typing import Annotated, TypeVar
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model import absolute
-from mesosctl.marathon_model.answers.residents import PATH, ResidentList
 from mesosctl.runtime.marathon.api.context import Context, answer, body
 from mesosctl.runtime.marathon.api.errors import ApiError, unknown_app
 from mesosctl.runtime.marathon.core.structs import Hold, Instance
+from mesosctl.shared.marathon_model import absolute
+from mesosctl.shared.marathon_model.answers.residents import PATH, ResidentList
 
 Call = TypeVar("Call")
 _Name = Annotated[str, msgspec.Meta(min_length=1, max_length=255)]

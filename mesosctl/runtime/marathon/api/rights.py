@@ -11,8 +11,15 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from msgspec.structs import replace
 
-from mesosctl.logins import LoginEntry
-from mesosctl.marathon_model import (
+from mesosctl.runtime.http.audit import describe
+from mesosctl.runtime.http.logins import login_of
+from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.runtime.marathon.api.paths import APP, route_of
+from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
+from mesosctl.runtime.marathon.core.marathon import Marathon
+from mesosctl.runtime.marathon.task_users import NOBODY, TaskUsers
+from mesosctl.shared.logins import LoginEntry
+from mesosctl.shared.marathon_model import (
     Group,
     ModelError,
     RunSpec,
@@ -24,18 +31,11 @@ from mesosctl.marathon_model import (
     secret_sources,
     walk,
 )
-from mesosctl.marathon_model.answers.verdict import Code
-from mesosctl.marathon_model.group import touched
-from mesosctl.marathon_model.job import JobSpec, job_app, job_path
-from mesosctl.marathon_model.job_admission import in_job
-from mesosctl.marathon_model.names import foreign_vips, port_field
-from mesosctl.runtime.http.audit import describe
-from mesosctl.runtime.http.logins import login_of
-from mesosctl.runtime.marathon.api.errors import ApiError
-from mesosctl.runtime.marathon.api.paths import APP, route_of
-from mesosctl.runtime.marathon.api.unprivileged import lifted_memory, privileges
-from mesosctl.runtime.marathon.core.marathon import Marathon
-from mesosctl.runtime.marathon.task_users import NOBODY, TaskUsers
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.group import touched
+from mesosctl.shared.marathon_model.job import JobSpec, job_app, job_path
+from mesosctl.shared.marathon_model.job_admission import in_job
+from mesosctl.shared.marathon_model.names import foreign_vips, port_field
 
 ADMIN = frozenset({"admin"})
 DEPLOY = ADMIN | {"deploy"}

@@ -9,22 +9,6 @@ from dataclasses import dataclass, field
 import msgspec
 from aiohttp import web
 
-from mesosctl.marathon_model import (
-    MAX_SECRET_BYTES,
-    SECRETS_OFF,
-    RunSpec,
-    ValidationError,
-    Violation,
-    secret_group,
-    secret_name,
-    secret_name_problem,
-    secret_sources,
-    version_text,
-)
-from mesosctl.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
-from mesosctl.marathon_model.field_table import TOTAL_SECRETS
-from mesosctl.marathon_model.secrets import SECRETS_UNSUPPORTED
-from mesosctl.marathon_model.validation_limits import room_for_one_more
 from mesosctl.runtime.http.audit import log_now
 from mesosctl.runtime.http.request_bodies import read_body
 from mesosctl.runtime.marathon.api.context import Context, answer, caller, flag
@@ -41,6 +25,22 @@ from mesosctl.runtime.marathon.core.secrets import (
     users_of,
 )
 from mesosctl.runtime.marathon.core.structs import Goal
+from mesosctl.shared.marathon_model import (
+    MAX_SECRET_BYTES,
+    SECRETS_OFF,
+    RunSpec,
+    ValidationError,
+    Violation,
+    secret_group,
+    secret_name,
+    secret_name_problem,
+    secret_sources,
+    version_text,
+)
+from mesosctl.shared.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
+from mesosctl.shared.marathon_model.field_table import TOTAL_SECRETS
+from mesosctl.shared.marathon_model.secrets import SECRETS_UNSUPPORTED
+from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 
 @dataclass(slots=True)

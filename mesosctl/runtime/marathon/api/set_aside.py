@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from aiohttp import web
 
-from mesosctl.marathon_model.answers.set_aside import SetAside, SetAsideItems
 from mesosctl.runtime.marathon.api.context import Context, answer
 from mesosctl.runtime.marathon.api.errors import ApiError
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside, SetAsideItems
 
 
 class SetAsideRoutes:

@@ -7,9 +7,9 @@ from collections.abc import Sequence
 from statistics import mean, median
 from typing import Any
 
-from mesosctl.marathon_model import App, config_version, seconds
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.shared.marathon_model import App, config_version, seconds
 
 Json = dict[str, Any]
 

@@ -13,10 +13,6 @@ from urllib.parse import unquote, urlsplit
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import ValidationError, Violation
-from mesosctl.marathon_model.answers.diagnosis import AppStatus
-from mesosctl.marathon_model.app_parser import AppForm
-from mesosctl.marathon_model.group import walk
 from mesosctl.runtime.http.logins import login_of
 from mesosctl.runtime.http.prometheus import CONTENT_TYPE, Exposition
 from mesosctl.runtime.marathon.api import alert_metrics
@@ -29,6 +25,10 @@ from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.store.backup import read_backup
 from mesosctl.runtime.marathon.version import NAME, VERSION
 from mesosctl.runtime.stored_data import UnknownFormatError
+from mesosctl.shared.marathon_model import ValidationError, Violation
+from mesosctl.shared.marathon_model.answers.diagnosis import AppStatus
+from mesosctl.shared.marathon_model.app_parser import AppForm
+from mesosctl.shared.marathon_model.group import walk
 
 Json = dict[str, Any]
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from mesosctl.marathon_model import Pod, RunSpec
-from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
-from mesosctl.marathon_model.answers.verdict import Code, Finding
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.resident_containers import uncovered_volumes
+from mesosctl.shared.marathon_model import Pod, RunSpec
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.answers.verdict import Code, Finding
 
 _LOST = "what is written there will be lost at the next restart"
 _COVER = "if that is data, mount a persistent volume at exactly that path"

@@ -8,7 +8,6 @@ from functools import partial
 
 from aiohttp import web
 
-from mesosctl.marathon_model import App, InvalidJson, PortMapping, Violation
 from mesosctl.runtime.addresses import address_text
 from mesosctl.runtime.http.pieces import Later
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
@@ -18,6 +17,7 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.views import task_view, tasks_of
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.shared.marathon_model import App, InvalidJson, PortMapping, Violation
 
 _TASK_ID = re.compile(r".+[._][^._]+", re.DOTALL)
 """Well-formed ids of unknown tasks are ignored: the tasks may have ended."""

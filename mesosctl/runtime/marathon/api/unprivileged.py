@@ -14,10 +14,10 @@ from typing import Any, NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import RunSpec, Violation, app, pod
-from mesosctl.marathon_model.volume_changes import defined_sizes
 from mesosctl.runtime.container_rights import is_harmless, is_root_inside, stays_in_sandbox
 from mesosctl.runtime.marathon.task_users import NOBODY
+from mesosctl.shared.marathon_model import RunSpec, Violation, app, pod
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 BURST = 4
 """How many times its `mem` a task may use by `resourceLimits`."""

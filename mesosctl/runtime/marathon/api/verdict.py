@@ -7,13 +7,6 @@ import asyncio
 import msgspec
 from aiohttp import hdrs, web
 
-from mesosctl.marathon_model import RunSpec, ValidationError, Violation
-from mesosctl.marathon_model.answers.verdict import PATH, Change, Code
-from mesosctl.marathon_model.consequences import ClusterServices
-from mesosctl.marathon_model.edits import Presence, requests_of
-from mesosctl.marathon_model.group import find_spec, touched
-from mesosctl.marathon_model.ingress import IngressFacts
-from mesosctl.marathon_model.review import ChangeReview
 from mesosctl.runtime.http.audit import describe
 from mesosctl.runtime.marathon.api.admission import TreeAdmission
 from mesosctl.runtime.marathon.api.context import Context, answer, body
@@ -21,6 +14,13 @@ from mesosctl.runtime.marathon.api.errors import ApiError
 from mesosctl.runtime.marathon.api.forecast import lack_of_room
 from mesosctl.runtime.marathon.api.job_admission import JobAdmission
 from mesosctl.runtime.marathon.api.task_warnings import foreseen_warnings
+from mesosctl.shared.marathon_model import RunSpec, ValidationError, Violation
+from mesosctl.shared.marathon_model.answers.verdict import PATH, Change, Code
+from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.edits import Presence, requests_of
+from mesosctl.shared.marathon_model.group import find_spec, touched
+from mesosctl.shared.marathon_model.ingress import IngressFacts
+from mesosctl.shared.marathon_model.review import ChangeReview
 
 MOST_REQUESTS = 5000
 """Groups, pods and jobs in one dry run. Each is as much work as a real request."""

@@ -7,13 +7,13 @@ from collections.abc import Collection
 from functools import partial
 from typing import Any
 
-from mesosctl.marathon_model import App, Pod, app_json, version_text
 from mesosctl.runtime.http.pieces import later_if_many
 from mesosctl.runtime.marathon.api.context import Context
 from mesosctl.runtime.marathon.api.statistics import counts, statistics
 from mesosctl.runtime.marathon.core.marathon import Marathon
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, VolumeRecord
 from mesosctl.runtime.protocol.tasks import CheckStatusInfo
+from mesosctl.shared.marathon_model import App, Pod, app_json, version_text
 
 Json = dict[str, Any]
 

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 import re
 
-from mesosctl.marathon_model import Pod, RunSpec, config_version
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.history import EventKind, Histories, task_places
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Instance, InstanceTask
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 
 STABLE_SECONDS = 600.0
 """A crash after such a long run begins a new series."""

@@ -12,7 +12,12 @@ from collections.abc import Callable, Collection, Mapping
 from itertools import islice
 from typing import NamedTuple
 
-from mesosctl.marathon_model import (
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core import events
+from mesosctl.runtime.marathon.core.effects import DeploymentRemoved, MarathonEffects
+from mesosctl.runtime.marathon.core.reconciler import DesiredState
+from mesosctl.runtime.marathon.core.structs import Action, Deployment, Progress, ReadinessResult, Step
+from mesosctl.shared.marathon_model import (
     App,
     Group,
     Pod,
@@ -26,13 +31,8 @@ from mesosctl.marathon_model import (
     seconds,
     walk,
 )
-from mesosctl.marathon_model.group import find_spec
-from mesosctl.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
-from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.marathon.core import events
-from mesosctl.runtime.marathon.core.effects import DeploymentRemoved, MarathonEffects
-from mesosctl.runtime.marathon.core.reconciler import DesiredState
-from mesosctl.runtime.marathon.core.structs import Action, Deployment, Progress, ReadinessResult, Step
+from mesosctl.shared.marathon_model.group import find_spec
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, with_kept_volumes
 
 _MAX_NAMED = 3
 

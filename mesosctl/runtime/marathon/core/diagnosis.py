@@ -7,20 +7,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, RunSpec, config_version, seconds, version_text
-from mesosctl.marathon_model.answers.diagnosis import (
-    AppStatus,
-    DeploymentProgress,
-    Diagnosis,
-    FailingInstances,
-    InstanceCounts,
-    UnhealthyInstances,
-    WaitingInstances,
-    WaitsFor,
-)
-from mesosctl.marathon_model.answers.ports import PORT_CLOSED
-from mesosctl.marathon_model.answers.release import release_failure
-from mesosctl.marathon_model.answers.serving import AppUrl
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
 from mesosctl.runtime.marathon.core.crashes import Crashes, ending, verb
@@ -33,6 +19,20 @@ from mesosctl.runtime.marathon.core.port_checks import PortChecks
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, CrashKind, CrashSeries, Goal, Instance
 from mesosctl.runtime.marathon.core.symptoms import Symptoms, describe_unserved, unserved
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version, seconds, version_text
+from mesosctl.shared.marathon_model.answers.diagnosis import (
+    AppStatus,
+    DeploymentProgress,
+    Diagnosis,
+    FailingInstances,
+    InstanceCounts,
+    UnhealthyInstances,
+    WaitingInstances,
+    WaitsFor,
+)
+from mesosctl.shared.marathon_model.answers.ports import PORT_CLOSED
+from mesosctl.shared.marathon_model.answers.release import release_failure
+from mesosctl.shared.marathon_model.answers.serving import AppUrl
 
 OFFER_SECONDS = 10.0
 """An instance that has seen no offer for this long is waiting; before, it is merely starting."""

@@ -11,13 +11,13 @@ from typing import Any, Protocol, TypeAlias
 
 import msgspec
 
-from mesosctl.marathon_model import Group
 from mesosctl.runtime.marathon.core.job_structs import JobChange
 from mesosctl.runtime.marathon.core.secrets import SealedSecret
 from mesosctl.runtime.marathon.core.structs import AppHistory, Deployment, Instance
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import Group
 
 
 class RootChanged(msgspec.Struct, frozen=True):

@@ -11,9 +11,9 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.marathon_model import App, AppHealthCheck, find_app, version_text
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Instance, Step
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import App, AppHealthCheck, find_app, version_text
 
 Event = dict[str, Any]
 

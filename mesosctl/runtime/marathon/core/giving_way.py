@@ -9,8 +9,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from mesosctl.marathon_model import RunSpec, config_version
-from mesosctl.marathon_model.stated_strategy import states_strategy
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.kill_selection import select
@@ -18,6 +16,8 @@ from mesosctl.runtime.marathon.core.launch_queue import Launcher
 from mesosctl.runtime.marathon.core.reconciler import DesiredState, HealthView
 from mesosctl.runtime.marathon.core.room import RoomForApp
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.shared.marathon_model import RunSpec, config_version
+from mesosctl.shared.marathon_model.stated_strategy import states_strategy
 
 _LOOK_SECONDS = 3.0
 """The time for offers to arrive. A new instance that fits beside the old ones costs no capacity."""

@@ -12,7 +12,6 @@ from functools import partial
 
 import msgspec
 
-from mesosctl.marathon_model import AppHealthCheck, Pod, PortMapping
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
@@ -20,6 +19,7 @@ from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, HealthResult, Instance, InstanceTask, ReadinessResult
 from mesosctl.runtime.marathon.core.task_info import run_by_agent
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import AppHealthCheck, Pod, PortMapping
 
 _FIRST_AFTER_SECONDS = 5.0
 """Until the first health check of a task that runs, unless its interval is shorter."""

@@ -12,10 +12,10 @@ from enum import StrEnum
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, version_text
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import HistoryChanged, MarathonEffects
 from mesosctl.runtime.marathon.core.structs import AppHistory, HistoryEvent, Instance, InstanceTask, TaskPlace
+from mesosctl.shared.marathon_model import Pod, version_text
 
 MAX_CHANGES = 100
 MAX_INCIDENTS = 30

@@ -11,10 +11,10 @@ from typing import Any
 
 import msgspec
 
-from mesosctl.marathon_model import RunSpec, config_version, same_config, seconds
 from mesosctl.runtime.marathon.core.diagnosis import duration
 from mesosctl.runtime.marathon.core.history import EventKind
 from mesosctl.runtime.marathon.core.structs import Deployment, HistoryEvent
+from mesosctl.shared.marathon_model import RunSpec, config_version, same_config, seconds
 
 _MAX_FIELDS = 20
 _MAX_EXPLAINED = 100

@@ -7,9 +7,6 @@ from collections.abc import Callable
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, RunSpec
-from mesosctl.marathon_model.ingress import exposure
-from mesosctl.marathon_model.names import vip_labels
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import events
 from mesosctl.runtime.marathon.core.conditions import condition_of
@@ -38,6 +35,9 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.containers import KillPolicy
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.runtime.task_labels import KILLED_AFTER, label_value
+from mesosctl.shared.marathon_model import Pod, RunSpec
+from mesosctl.shared.marathon_model.ingress import exposure
+from mesosctl.shared.marathon_model.names import vip_labels
 
 _replace = msgspec.structs.replace
 

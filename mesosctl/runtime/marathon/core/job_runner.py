@@ -16,11 +16,6 @@ from typing import NamedTuple
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, ValidationError, Violation
-from mesosctl.marathon_model.answers.set_aside import SetAside
-from mesosctl.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
-from mesosctl.marathon_model.job import ONE_OFF, JobSpec, job_app
-from mesosctl.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core import job_runs, timetable
 from mesosctl.runtime.marathon.core.conditions import condition_of
@@ -44,6 +39,11 @@ from mesosctl.runtime.marathon.core.task_info import kill_policy, task_info
 from mesosctl.runtime.marathon.fair_share import TurnQueue
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
+from mesosctl.shared.marathon_model import App, ValidationError, Violation
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside
+from mesosctl.shared.marathon_model.field_table import TOTAL_JOB_RUNS, TOTAL_JOBS
+from mesosctl.shared.marathon_model.job import ONE_OFF, JobSpec, job_app
+from mesosctl.shared.marathon_model.validation_limits import excess, job_pattern_excess, room_for_one_more
 
 MOST_ACTIVE_RUNS = 100
 """Of one job."""

@@ -11,11 +11,11 @@ import signal
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model.job import Restart
 from mesosctl.runtime.marathon.core.conditions import condition_of
 from mesosctl.runtime.marathon.core.job_structs import JobState, Run, RunTask
 from mesosctl.runtime.marathon.core.structs import Condition
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
+from mesosctl.shared.marathon_model.job import Restart
 
 KEPT_RUNS = 10
 """Of the successful ones, and of the failed ones."""

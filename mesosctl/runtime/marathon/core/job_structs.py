@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import msgspec
 
-from mesosctl.marathon_model.job import JobSpec
 from mesosctl.runtime.protocol.tasks import TaskState
+from mesosctl.shared.marathon_model.job import JobSpec
 
 
 class RunTask(msgspec.Struct, frozen=True, omit_defaults=True):

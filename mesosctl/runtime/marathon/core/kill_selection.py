@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Sequence
 
-from mesosctl.marathon_model import RunSpec, config_version
 from mesosctl.runtime.marathon.core.offer_matching import field_value
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _ORDER = (
     Condition.SCHEDULED,

@@ -15,7 +15,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import Pod, RunSpec, config_version
 from mesosctl.runtime.clock import Clock, each_in_turn
 from mesosctl.runtime.marathon.core.effects import MarathonEffects
 from mesosctl.runtime.marathon.core.instances import Instances
@@ -53,6 +52,7 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.protocol.tasks import TaskGroupInfo
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 
 _replace = msgspec.structs.replace
 _Operation = Offer.Operation

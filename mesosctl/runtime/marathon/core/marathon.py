@@ -13,28 +13,6 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import (
-    App,
-    Group,
-    Pod,
-    RunSpec,
-    ValidationError,
-    apps,
-    assign_service_ports,
-    config_version,
-    next_version,
-    pods,
-    put,
-    seconds,
-    validate_group,
-    version_text,
-    versioned,
-    with_instances,
-)
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis
-from mesosctl.marathon_model.answers.set_aside import SetAside
-from mesosctl.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
-from mesosctl.marathon_model.volume_changes import VolumeSizes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core import events, history_changes
 from mesosctl.runtime.marathon.core.agent_watch import AgentWatch
@@ -88,6 +66,28 @@ from mesosctl.runtime.marathon.core.structs import (
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import (
+    App,
+    Group,
+    Pod,
+    RunSpec,
+    ValidationError,
+    apps,
+    assign_service_ports,
+    config_version,
+    next_version,
+    pods,
+    put,
+    seconds,
+    validate_group,
+    version_text,
+    versioned,
+    with_instances,
+)
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+from mesosctl.shared.marathon_model.answers.set_aside import SetAside
+from mesosctl.shared.marathon_model.field_table import INSTANCES, TOTAL_INSTANCES
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes
 
 _OVERDUE_SECONDS = 30.0
 """Interval of the search for launches that take too long."""

@@ -5,10 +5,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
-from mesosctl.marathon_model import RunSpec, allows
-from mesosctl.marathon_model.answers.diagnosis import ConstraintMatch, Shortage
-from mesosctl.marathon_model.constraints import is_undecided
-from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.runtime.marathon.core.offer_matching import (
     PlacedAgents,
     Reason,
@@ -19,6 +15,10 @@ from mesosctl.runtime.marathon.core.offer_matching import (
 )
 from mesosctl.runtime.marathon.core.structs import TaskAgent
 from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.shared.marathon_model import RunSpec, allows
+from mesosctl.shared.marathon_model.answers.diagnosis import ConstraintMatch, Shortage
+from mesosctl.shared.marathon_model.constraints import is_undecided
+from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 STOP_OLD_FIRST = "add an agent, or let old instances stop first: lower minimumHealthCapacity in upgradeStrategy"
 _SCALARS = {Reason.CPUS: "cpus", Reason.MEMORY: "mem", Reason.DISK: "disk", Reason.GPUS: "gpus"}

@@ -12,8 +12,6 @@ from math import inf
 from random import Random
 from typing import NamedTuple
 
-from mesosctl.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
-from mesosctl.marathon_model.volume_changes import persistent_volumes
 from mesosctl.runtime.marathon.core.offer_resources import (
     ReservedResources,
     ResourcePool,
@@ -26,6 +24,8 @@ from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute, Resource
 from mesosctl.runtime.resources.roles import UNRESERVED
+from mesosctl.shared.marathon_model import Constraint, Pod, PodContainer, RunSpec, allows
+from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 PlacedAgents = Counter[TaskAgent] | Sequence[TaskAgent]
 """The agents of an app's other instances: counted, or one for each instance."""

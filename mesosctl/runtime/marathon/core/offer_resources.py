@@ -19,7 +19,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import (
+from mesosctl.runtime.marathon.core.structs import Reservation, VolumeRecord, safe_id
+from mesosctl.runtime.marathon.options import Options
+from mesosctl.runtime.protocol.basics import Label, Labels
+from mesosctl.runtime.protocol.offers import Offer
+from mesosctl.runtime.protocol.resources import Resource, Value, Volume
+from mesosctl.runtime.resources.amounts import Ranges, thousandths
+from mesosctl.runtime.resources.roles import UNRESERVED
+from mesosctl.shared.marathon_model import (
     Group,
     PersistentVolume,
     RunSpec,
@@ -28,14 +35,7 @@ from mesosctl.marathon_model import (
     reservation_violation,
     run_specs,
 )
-from mesosctl.marathon_model.volume_changes import persistent_volumes
-from mesosctl.runtime.marathon.core.structs import Reservation, VolumeRecord, safe_id
-from mesosctl.runtime.marathon.options import Options
-from mesosctl.runtime.protocol.basics import Label, Labels
-from mesosctl.runtime.protocol.offers import Offer
-from mesosctl.runtime.protocol.resources import Resource, Value, Volume
-from mesosctl.runtime.resources.amounts import Ranges, thousandths
-from mesosctl.runtime.resources.roles import UNRESERVED
+from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 
 _FRAMEWORK = "marathon_framework_id"
 _TASK = "marathon_task_id"

@@ -10,8 +10,6 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from mesosctl.marathon_model import EnvSecret, Pod, PodContainer
-from mesosctl.marathon_model.pod import PodEndpoint, PodHealthCheck
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
 from mesosctl.runtime.marathon.core.structs import Instance
@@ -39,6 +37,8 @@ from mesosctl.runtime.protocol.containers import (
 )
 from mesosctl.runtime.protocol.resources import Image, Volume
 from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, Ports, TaskInfo
+from mesosctl.shared.marathon_model import EnvSecret, Pod, PodContainer
+from mesosctl.shared.marathon_model.pod import PodEndpoint, PodHealthCheck
 
 _VOLUMES = "volumes"
 """Folder in the executor's sandbox for volumes that are deleted with the pod."""

@@ -13,14 +13,14 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import islice
 
-from mesosctl.marathon_model import Pod, RunSpec, config_version
-from mesosctl.marathon_model.answers.diagnosis import Symptom, SymptomKind
-from mesosctl.marathon_model.answers.ports import AppPort, PortState
-from mesosctl.marathon_model.names import port_field, ports_of, vip_labels
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.effects import MarathonEffects, Probe, ProbeResult, Purpose
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
+from mesosctl.shared.marathon_model.answers.diagnosis import Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.ports import AppPort, PortState
+from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_labels
 
 LISTEN_SECONDS = 60.0
 """How long a task may take to open a port that no health check looks at."""

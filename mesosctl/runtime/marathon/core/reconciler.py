@@ -13,10 +13,10 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import RunSpec, config_version
 from mesosctl.runtime.clock import TURN_SECONDS, Clock, Timer
 from mesosctl.runtime.marathon.core.kill_selection import select
 from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
+from mesosctl.shared.marathon_model import RunSpec, config_version
 
 _REST_FACTOR = 3
 _LONGEST_REST_SECONDS = 0.25

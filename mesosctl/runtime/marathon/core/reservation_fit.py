@@ -11,14 +11,14 @@ from random import Random
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import PersistentVolume, Pod, RunSpec
-from mesosctl.marathon_model.answers.diagnosis import Shortage
-from mesosctl.marathon_model.volume_changes import VolumeSizes, defined_sizes, persistent_volumes
 from mesosctl.runtime.marathon.core.offer_matching import Demand, demands
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool, disk_root, size_of, volumes_by_id
 from mesosctl.runtime.marathon.core.structs import Goal, Instance, VolumeRecord, VolumeState, safe_id
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources.roles import UNRESERVED
+from mesosctl.shared.marathon_model import PersistentVolume, Pod, RunSpec
+from mesosctl.shared.marathon_model.answers.diagnosis import Shortage
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, persistent_volumes
 
 _FREE = (UNRESERVED,)
 _ADDED_VOLUMES = uuid.UUID("0c6b1f0e-6f0b-4a43-8d0c-3b8f2f1d7e52")

@@ -16,8 +16,8 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from mesosctl.marathon_model import App, RunSpec
 from mesosctl.runtime.marathon.core.structs import Instance
+from mesosctl.shared.marathon_model import App, RunSpec
 
 _LONGEST_STEM = 55
 """A host name has at most 63 characters, including the number."""

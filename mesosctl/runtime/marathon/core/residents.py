@@ -18,8 +18,6 @@ from collections.abc import Callable
 
 import msgspec
 
-from mesosctl.marathon_model import RunSpec
-from mesosctl.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 from mesosctl.runtime.clock import Clock, Timer
 from mesosctl.runtime.marathon.core.history import EventKind, Histories
 from mesosctl.runtime.marathon.core.instance_lifecycle import InstanceLifecycle
@@ -37,6 +35,8 @@ from mesosctl.runtime.marathon.core.structs import (
     VolumeState,
 )
 from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.marathon_model import RunSpec
+from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
 
 _replace = msgspec.structs.replace
 

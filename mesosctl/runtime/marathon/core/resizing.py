@@ -16,8 +16,6 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from random import Random
 
-from mesosctl.marathon_model import Pod, RunSpec
-from mesosctl.marathon_model.volume_changes import defined_sizes
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.instances import Instances
 from mesosctl.runtime.marathon.core.obstacles import Obstacle, no_room, refused_operation
@@ -41,6 +39,8 @@ from mesosctl.runtime.marathon.core.structs import Condition, Goal, Instance
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Resource
+from mesosctl.shared.marathon_model import Pod, RunSpec
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes
 
 KEEP_SECONDS = 60.0
 """How long a surplus outlasts its deployment, whose client may still find fault with the release."""

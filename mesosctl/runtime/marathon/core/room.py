@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Iterable, Sequence
 
-from mesosctl.marathon_model import RunSpec
 from mesosctl.runtime.marathon.core.offer_matching import Match, Matcher, Reason, RemainingOffer, demands
 from mesosctl.runtime.marathon.core.offer_resources import ResourcePool
 from mesosctl.runtime.marathon.core.structs import Instance, TaskAgent
 from mesosctl.runtime.protocol.basics import AgentID, FrameworkID, OfferID
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.resources import Form, Resources
+from mesosctl.shared.marathon_model import RunSpec
 
 
 class RoomForApp:

@@ -8,11 +8,11 @@ from typing import NamedTuple, Protocol
 
 import msgspec
 
-from mesosctl.marathon_model import App, Group, PortMapping, RunSpec
-from mesosctl.marathon_model.answers.serving import RouteRevision
-from mesosctl.marathon_model.deployment_groups import members
-from mesosctl.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
 from mesosctl.runtime.marathon.core.structs import Condition, Instance
+from mesosctl.shared.marathon_model import App, Group, PortMapping, RunSpec
+from mesosctl.shared.marathon_model.answers.serving import RouteRevision
+from mesosctl.shared.marathon_model.deployment_groups import members
+from mesosctl.shared.marathon_model.ingress import Exposure, IngressClaim, IngressRoute, Upstream, exposure, has_labels
 
 _replace = msgspec.structs.replace
 

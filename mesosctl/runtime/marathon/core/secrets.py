@@ -15,8 +15,16 @@ from typing import NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import SECRETS_OFF, Pod, RunSpec, Violation, secret_name, secret_sources, secret_uses
 from mesosctl.runtime.protocol.basics import Secret
+from mesosctl.shared.marathon_model import (
+    SECRETS_OFF,
+    Pod,
+    RunSpec,
+    Violation,
+    secret_name,
+    secret_sources,
+    secret_uses,
+)
 
 SecretValues = Mapping[str, Secret]
 """The values for one definition, by the local names of its `secrets`."""

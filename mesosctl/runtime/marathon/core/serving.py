@@ -10,8 +10,11 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.marathon_model import App, RunSpec, config_version, seconds
-from mesosctl.marathon_model.answers.serving import (
+from mesosctl.runtime.addresses import host_text
+from mesosctl.runtime.clock import Clock
+from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
+from mesosctl.shared.marathon_model import App, RunSpec, config_version, seconds
+from mesosctl.shared.marathon_model.answers.serving import (
     REPORT_SECONDS,
     AppUrl,
     IngressReport,
@@ -20,11 +23,8 @@ from mesosctl.marathon_model.answers.serving import (
     UrlState,
     route_key,
 )
-from mesosctl.marathon_model.answers.status import AppWarning, WarningCode
-from mesosctl.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
-from mesosctl.runtime.addresses import host_text
-from mesosctl.runtime.clock import Clock
-from mesosctl.runtime.marathon.core.routes import AppRoutes, LiveRoute, RouteSource, RouteTable
+from mesosctl.shared.marathon_model.answers.status import AppWarning, WarningCode
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, has_labels
 
 STALE_SECONDS = 3 * REPORT_SECONDS + 1
 _MOST_HOSTS = 256

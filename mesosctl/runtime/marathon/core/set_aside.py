@@ -11,13 +11,13 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import NamedTuple
 
-from mesosctl.limits import ServerLimits
-from mesosctl.marathon_model import RunSpec, config_version, with_instances
-from mesosctl.marathon_model.validation_limits import definition_size, excess, overlong_volumes
-from mesosctl.marathon_model.volume_changes import persistent_volumes
-from mesosctl.patterns import PatternError, check_pattern
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.secrets import SecretValues, launch_bytes
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model import RunSpec, config_version, with_instances
+from mesosctl.shared.marathon_model.validation_limits import definition_size, excess, overlong_volumes
+from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
+from mesosctl.shared.patterns import PatternError, check_pattern
 
 log = logging.getLogger(__name__)
 

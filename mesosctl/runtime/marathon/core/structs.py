@@ -14,11 +14,11 @@ from enum import StrEnum
 import msgspec
 from msgspec import field
 
-from mesosctl.marathon_model import Group, Pod, RunSpec
 from mesosctl.runtime.marathon.core.job_structs import StoredJobs
 from mesosctl.runtime.protocol.offers import Offer
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.tasks import TaskStatus
+from mesosctl.shared.marathon_model import Group, Pod, RunSpec
 
 _INSTANCE = ".instance-"
 """Between the name and the UUID of an instance."""

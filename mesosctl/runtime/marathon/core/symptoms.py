@@ -5,10 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 
-from mesosctl.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, seconds
-from mesosctl.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
-from mesosctl.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
-from mesosctl.marathon_model.pod import PodHealthCheck
 from mesosctl.runtime.clock import Clock
 from mesosctl.runtime.marathon.core.deployments import AppTurn
 from mesosctl.runtime.marathon.core.health_checks import HealthChecks
@@ -17,6 +13,10 @@ from mesosctl.runtime.marathon.core.obstacles import Obstacle
 from mesosctl.runtime.marathon.core.port_checks import LISTEN_SECONDS, PortChecks
 from mesosctl.runtime.marathon.core.structs import Condition, Deployment, Goal, Instance
 from mesosctl.runtime.marathon.core.task_info import run_by_agent
+from mesosctl.shared.marathon_model import AppHealthCheck, Pod, RunSpec, config_version, seconds
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis, FailingInstances, Symptom, SymptomKind
+from mesosctl.shared.marathon_model.answers.serving import AppUrl, UrlReason, UrlState
+from mesosctl.shared.marathon_model.pod import PodHealthCheck
 
 _DEFAULT_GRACE = AppHealthCheck().gracePeriodSeconds
 _CHANGING = (Condition.PROVISIONED, Condition.STAGING, Condition.STARTING, Condition.KILLING)

@@ -11,9 +11,6 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, AppHealthCheck, EnvSecret, Fetch, PortDefinition, PortMapping, ResourceLimits
-from mesosctl.marathon_model import AppVolume as AppVolume
-from mesosctl.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
 from mesosctl.runtime.container_rights import STAY_UNPRIVILEGED, never_root
 from mesosctl.runtime.marathon.core.offer_matching import Match
 from mesosctl.runtime.marathon.core.secrets import NO_SECRETS, SecretValues
@@ -41,6 +38,17 @@ from mesosctl.runtime.protocol.containers import (
 from mesosctl.runtime.protocol.resources import Image, Value, Volume
 from mesosctl.runtime.protocol.tasks import DiscoveryInfo, ExecutorInfo, Port, Ports, TaskInfo
 from mesosctl.runtime.task_labels import CHECK_HOST, CHECK_REPORTS_EARLY
+from mesosctl.shared.marathon_model import (
+    App,
+    AppHealthCheck,
+    EnvSecret,
+    Fetch,
+    PortDefinition,
+    PortMapping,
+    ResourceLimits,
+)
+from mesosctl.shared.marathon_model import AppVolume as AppVolume
+from mesosctl.shared.marathon_model.app import Docker, HttpCheck, ShellCommand, TcpCheck
 
 _COMMAND_EXECUTORS = ("", "//cmd")
 DEFAULT_BRIDGE = "mesos-bridge"

@@ -10,9 +10,9 @@ from itertools import islice, takewhile
 
 from msgspec.structs import replace
 
-from mesosctl.marathon_model.job import JobSchedule
 from mesosctl.runtime.marathon import cron
 from mesosctl.runtime.marathon.core.job_structs import JobState, MissedRuns
+from mesosctl.shared.marathon_model.job import JobSchedule
 
 _MOST_COUNTED = 1000
 """Missed times that are counted at once."""

@@ -15,8 +15,6 @@ from typing import Any, TypeVar
 import msgspec
 from msgspec.structs import replace
 
-from mesosctl.marathon_model import App, Group, ModelError, Pod, RunSpec
-from mesosctl.marathon_model.group import find_group
 from mesosctl.runtime.coordination.registry import MAX_VALUE_BYTES
 from mesosctl.runtime.marathon.core.effects import (
     DeploymentAdded,
@@ -43,6 +41,8 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.jobs import JobArchive
 from mesosctl.runtime.marathon.store.records import GroupNode, StoredDeployment, StoredInstance, TreeChange, read, write
 from mesosctl.runtime.marathon.store.trees import Tables, assemble, difference
+from mesosctl.shared.marathon_model import App, Group, ModelError, Pod, RunSpec
+from mesosctl.shared.marathon_model.group import find_group
 
 log = logging.getLogger(__name__)
 

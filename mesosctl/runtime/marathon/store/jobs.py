@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from mesosctl.marathon_model.job import JobSpec, job_app
 from mesosctl.runtime.marathon.core.job_structs import JobChange, JobChanged, JobState, JobStateChanged, StoredJobs
 from mesosctl.runtime.marathon.store.records import JOB, JOB_STATE, JOBS_CURRENT, read, write
+from mesosctl.shared.marathon_model.job import JobSpec, job_app
 
 
 class JobArchive:

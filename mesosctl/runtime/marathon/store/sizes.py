@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from urllib.parse import quote
 
-from mesosctl.marathon_model import App, Violation
 from mesosctl.runtime.marathon.core.effects import DeploymentAdded, RootChanged, SecretChanged, StateChange
 from mesosctl.runtime.marathon.core.job_structs import JobChanged
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.trees import difference
+from mesosctl.shared.marathon_model import App, Violation
 
 
 def too_large(changes: Sequence[StateChange], max_bytes: int) -> Iterator[Violation]:

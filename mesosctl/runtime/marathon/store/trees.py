@@ -6,9 +6,9 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import TypeVar
 
-from mesosctl.marathon_model import App, Group, Pod
-from mesosctl.marathon_model.group import ROOT, parent
 from mesosctl.runtime.marathon.store.records import GroupNode, TreeChange
+from mesosctl.shared.marathon_model import App, Group, Pod
+from mesosctl.shared.marathon_model.group import ROOT, parent
 
 Item = TypeVar("Item", App, Pod)
 T = TypeVar("T")

@@ -10,7 +10,6 @@ from collections.abc import Callable, Sequence
 
 import msgspec
 
-from mesosctl.marathon_model import ValidationError
 from mesosctl.runtime.coordination.registry import Storage
 from mesosctl.runtime.marathon.core.effects import StateChange
 from mesosctl.runtime.marathon.store import records
@@ -18,6 +17,7 @@ from mesosctl.runtime.marathon.store.archive import Archive, Values
 from mesosctl.runtime.marathon.store.backup import read_backup, write_backup
 from mesosctl.runtime.marathon.store.sizes import too_large
 from mesosctl.runtime.stored_data import UnknownFormatError
+from mesosctl.shared.marathon_model import ValidationError
 
 log = logging.getLogger(__name__)
 

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from mesosctl.patterns import MatchOutcome, PatternError, check_pattern, match_whole, pattern_size
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.resources import Attribute
 from mesosctl.runtime.protocol.scheduler import AttributeConstraint, OfferConstraints
+from mesosctl.shared.patterns import MatchOutcome, PatternError, check_pattern, match_whole, pattern_size
 
 _Pseudo = AttributeConstraint.Selector.PseudoattributeType
 _Value = str | Attribute | None

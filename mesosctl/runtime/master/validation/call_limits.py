@@ -12,8 +12,9 @@ from typing import NamedTuple
 
 import msgspec
 
-from mesosctl.limits import InputLimit, LimitUnit, ServerLimits
-from mesosctl.master_limits import (
+from mesosctl.runtime.protocol.errors import Refusal
+from mesosctl.shared.limits import InputLimit, LimitUnit, ServerLimits
+from mesosctl.shared.master_limits import (
     LIST_LENGTH,
     NAME_LENGTH,
     OFFER_CONSTRAINTS,
@@ -25,7 +26,6 @@ from mesosctl.master_limits import (
     TASKS,
     TEXT_LENGTH,
 )
-from mesosctl.runtime.protocol.errors import Refusal
 
 LIMITED_FIELDS: dict[InputLimit, str] = {
     NAME_LENGTH: "FrameworkID.value AgentID.value OfferID.value OperationID.value FrameworkInfo.name "

@@ -1,0 +1,294 @@
+"""A cluster of plain processes on this machine: a master, an agent and Marathon, without root, Docker or SSH.
+
+The processes are those of the bundled runtime. They run in sessions of their own, so Ctrl-C reaches only the command,
+which then stops them in order. A file names them, for `mesosctl dev stop` and for commands that need Marathon.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import tempfile
+import urllib.error
+import urllib.request
+from collections.abc import Mapping
+from contextlib import AbstractContextManager, suppress
+from dataclasses import asdict, dataclass
+from pathlib import Path
+
+from mesosctl.dev.docker import DEFAULT_SOCKET, reachable_socket, remove_containers
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model.private_files import state_folder, write_private
+from mesosctl.model.state import ClusterState, state_home
+from mesosctl.support.atomic_files import write_atomically
+from mesosctl.support.polling import wait_until
+
+READY_SECONDS = 60.0
+END_SECONDS = 30.0
+"""Time for the agent to end its tasks, and for each program to exit."""
+POLL_SECONDS = 0.05
+ADDRESS = "127.0.0.1"
+SECRET_KEYS = "secret-keys"
+EXECUTOR_KEY = "executor.key"
+PORTS = {"master": 5050, "agent": 5051, "marathon": 8080}
+
+
+@dataclass(frozen=True, slots=True)
+class DevCluster:
+    """A running cluster."""
+
+    processes: Mapping[str, int]
+    """Process ids, by program."""
+    started: Mapping[str, str]
+    """When each process started, in ticks since boot: its id may belong to another one by now."""
+    urls: Mapping[str, str]
+    folder: str
+    """State and logs."""
+    keep: bool
+    """State survives the cluster."""
+    docker: bool
+    """Apps with images can run."""
+    docker_socket: str = DEFAULT_SOCKET
+
+    def log(self, program: str) -> Path:
+        return Path(self.folder) / f"{program}.log"
+
+    def alive(self, program: str) -> bool:
+        started = self.started.get(program)
+        return bool(started) and _started(self.processes[program]) == started
+
+    def ended(self) -> str:
+        """The first program that is not running any more, or ""."""
+        return next((program for program in self.processes if not self.alive(program)), "")
+
+
+def recorded() -> DevCluster | None:
+    """The cluster that this user has started and not stopped. Its programs may have crashed, and its tasks run on."""
+    try:
+        return DevCluster(**json.loads(_file().read_text(encoding="utf-8")))
+    except (OSError, ValueError, TypeError):
+        return None
+
+
+def running() -> DevCluster | None:
+    """The cluster that runs on this machine for this user."""
+    cluster = recorded()
+    return cluster if cluster and any(cluster.alive(program) for program in cluster.processes) else None
+
+
+def refuse_second() -> None:
+    """Raises RefusedError if a cluster is running."""
+    if before := running():
+        raise RefusedError(f"a cluster is already running: {before.urls['marathon']}", fix="stop it: mesosctl dev stop")
+
+
+def start(*, keep: bool) -> DevCluster:
+    """Start a cluster, and return once it can run apps. With `keep`, with the state of the last one that was kept.
+
+    Raises RefusedError if one is running already, and MesosctlError if a program does not start.
+    """
+    refuse_second()
+    if crashed := recorded():
+        stop(crashed)
+    home = _file().parent
+    home.mkdir(parents=True, exist_ok=True, mode=0o700)
+    folder = home / "kept" if keep else Path(tempfile.mkdtemp(prefix="run-", dir=home))
+    folder.mkdir(exist_ok=True, mode=0o700)
+    docker_socket = reachable_socket()
+    docker = bool(docker_socket)
+    ports = _ports()
+    urls = {program: f"http://localhost:{port}" for program, port in ports.items()}
+    made: dict[str, int] = {}
+    try:
+        for program, arguments in _arguments(folder, ports, docker_socket).items():
+            made[program] = _spawn(program, arguments, folder)
+        started = {program: _started(process) for program, process in made.items()}
+        cluster = DevCluster(
+            processes=made,
+            started=started,
+            urls=urls,
+            folder=str(folder),
+            keep=keep,
+            docker=docker,
+            docker_socket=docker_socket,
+        )
+        write_atomically(_file(), json.dumps(asdict(cluster)), sync=False)
+        _wait_until_ready(cluster)
+    except BaseException as error:
+        for process in made.values():
+            _signal(process, signal.SIGTERM)
+        if isinstance(error, KeyboardInterrupt):  # after an error the logs stay, until the next start
+            started = {program: _started(process) for program, process in made.items()}
+            stop(DevCluster(processes=made, started=started, urls=urls, folder=str(folder), keep=keep, docker=docker))
+        raise
+    return cluster
+
+
+def stop(cluster: DevCluster) -> None:
+    """End the apps and the programs, and delete the state unless it is kept."""
+    with _locked():
+        # Marathon first: it would replace the tasks. The agent ends them on SIGUSR1; on SIGTERM they keep running.
+        _end(cluster, "marathon", signal.SIGTERM)
+        if not _end(cluster, "agent", signal.SIGUSR1):
+            _end_tasks(cluster)
+        _end(cluster, "master", signal.SIGTERM)
+        if cluster.docker:
+            remove_containers(cluster.docker_socket, f"{cluster.folder}/agent")
+        _file().unlink(missing_ok=True)
+        if not cluster.keep:
+            shutil.rmtree(cluster.folder, ignore_errors=True)
+
+
+def was_stopped(cluster: DevCluster) -> bool:
+    """Whether another command has stopped the cluster. Waits for one that is doing so."""
+    with _locked():
+        return recorded() != cluster
+
+
+def _locked() -> AbstractContextManager[None]:
+    return state_folder(ClusterState(_file().parent))
+
+
+def _end(cluster: DevCluster, program: str, number: int) -> bool:
+    """Let a program exit. Returns False if it had crashed, or had to be killed."""
+    if not cluster.alive(program):
+        return False
+    _signal(cluster.processes[program], number)
+    if wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS):
+        return True
+    _signal(cluster.processes[program], signal.SIGKILL)
+    wait_until(lambda: not cluster.alive(program), timeout=END_SECONDS, interval=POLL_SECONDS)
+    return False
+
+
+def _end_tasks(cluster: DevCluster) -> None:
+    """Kill the tasks of an agent that crashed. A new agent finds them in the checkpoints, kills them and exits."""
+    folder = Path(cluster.folder)
+    if not (folder / "agent" / "meta").exists():
+        return
+    ports = {program: int(url.rpartition(":")[2]) for program, url in cluster.urls.items()}
+    arguments = _arguments(folder, ports, cluster.docker_socket if cluster.docker else "")["agent"]
+    process = _spawn("agent", [*arguments, "--recover=cleanup"], folder)
+    if not wait_until(lambda: not _started(process), timeout=END_SECONDS, interval=POLL_SECONDS):
+        _signal(process, signal.SIGKILL)
+
+
+def last_lines(cluster: DevCluster, program: str, count: int = 10) -> str:
+    """The end of a program's log."""
+    try:
+        lines = cluster.log(program).read_text(encoding="utf-8", errors="replace").splitlines()
+    except OSError:
+        return ""
+    return "\n".join(lines[-count:])
+
+
+def _file() -> Path:
+    return state_home() / "dev" / "cluster.json"
+
+
+def _arguments(folder: Path, ports: Mapping[str, int], docker_socket: str) -> dict[str, list[str]]:
+    master = f"{ADDRESS}:{ports['master']}"
+    common = [f"--ip={ADDRESS}", "--hostname=localhost", "--owner_only"]
+    return {
+        "master": [*common, f"--port={ports['master']}", f"--work_dir={folder}/master", "--cluster=dev"],
+        "agent": [
+            *common,
+            f"--port={ports['agent']}",
+            f"--master={master}",
+            f"--work_dir={folder}/agent",
+            f"--runtime_dir={folder}/agent/run",
+            *(["--containerizers=docker,mesos", f"--docker_socket={docker_socket}"] if docker_socket else []),
+            "--no-switch_user",
+            "--task_log_size=10MB",
+            # An executor in a container may have another uid, and is then known by its token.
+            f"--jwt_secret_key={folder}/{EXECUTOR_KEY}",
+            "--authenticate_http_executors",
+        ],
+        "marathon": [
+            f"--master={master}",
+            "--disable_ha",
+            "--owner_only",
+            f"--zk=file://{folder}/marathon",
+            "--hostname=localhost",
+            f"--http_address={ADDRESS}",
+            f"--http_port={ports['marathon']}",
+            "--mesos_role=marathon",
+            "--mesos_authentication_principal=marathon",
+            "--enable_features=task_killing,maintenance_mode",
+            f"--secret_keys={folder}/{SECRET_KEYS}",
+        ],
+    }
+
+
+def _spawn(program: str, arguments: list[str], folder: Path) -> int:
+    for key in (folder / EXECUTOR_KEY, folder / SECRET_KEYS):
+        if not key.exists():
+            write_private(key, secrets.token_hex(32))
+    with (folder / f"{program}.log").open("ab") as log:
+        process = subprocess.Popen(
+            [sys.executable, "-m", f"mesosctl.runtime.{program}", *arguments],
+            stdin=subprocess.DEVNULL,
+            stdout=log,
+            stderr=log,
+            start_new_session=True,
+        )
+    return process.pid
+
+
+def _wait_until_ready(cluster: DevCluster) -> None:
+    def ready() -> bool:
+        if program := cluster.ended():
+            raise MesosctlError(f"{program} did not start:\n{last_lines(cluster, program)}")
+        metrics = _get(f"{cluster.urls['master']}/metrics/snapshot")
+        return bool(metrics.get("master/slaves_active") and metrics.get("master/frameworks_active"))
+
+    if not wait_until(ready, timeout=READY_SECONDS, interval=POLL_SECONDS):
+        raise MesosctlError(f"not ready after {READY_SECONDS:.0f} seconds", fix=f"look at the logs in {cluster.folder}")
+
+
+def _get(url: str) -> Mapping[str, object]:
+    try:
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url, timeout=5) as answer:
+            document: Mapping[str, object] = json.load(answer)
+            return document
+    except (OSError, ValueError, urllib.error.URLError):
+        return {}
+
+
+def _ports() -> dict[str, int]:
+    """The usual port of each program, or a free one if that is taken."""
+    ports, held = {}, []
+    for program, usual in PORTS.items():
+        for port in (usual, 0):
+            listener = socket.socket()
+            listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            held.append(listener)
+            with suppress(OSError):
+                listener.bind((ADDRESS, port))
+                ports[program] = listener.getsockname()[1]
+                break
+    for listener in held:
+        listener.close()
+    return ports
+
+
+def _signal(process: int, number: int) -> None:
+    with suppress(ProcessLookupError):
+        os.kill(process, number)
+
+
+def _started(process: int) -> str:
+    """The start time of a process, "" if it has ended (field 22 of /proc/PID/stat; a zombie has ended too)."""
+    with suppress(ChildProcessError):
+        os.waitpid(process, os.WNOHANG)
+    try:
+        fields = Path(f"/proc/{process}/stat").read_text(encoding="ascii", errors="replace").rpartition(")")[2].split()
+    except OSError:
+        return ""
+    return "" if fields[0] == "Z" else fields[19]

@@ -1,0 +1,52 @@
+"""Private files on the control machine, written atomically by one process at a time."""
+
+from __future__ import annotations
+
+import fcntl
+import itertools
+import os
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from mesosctl.errors import MesosctlError
+from mesosctl.model.state import ClusterState
+from mesosctl.support.atomic_files import write_atomically
+
+PRIVATE = 0o600
+
+
+@contextmanager
+def state_folder(state: ClusterState) -> Iterator[None]:
+    """Hold the cluster's state folder, created if it is missing, against other writers.
+
+    Raises MesosctlError if it cannot be read or written.
+    """
+    try:
+        state.folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        descriptor = os.open(state.folder, os.O_RDONLY)
+        try:
+            fcntl.flock(descriptor, fcntl.LOCK_EX)
+            yield
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        raise MesosctlError(
+            f"cannot be used: {error.strerror}",
+            where=error.filename or str(state.folder),
+            fix="mesosctl keeps keys and known hosts of the cluster there; make it writable for your user",
+        ) from None
+
+
+def keep_copy(path: Path, suffix: str) -> None:
+    """Copy a file to its name with a suffix. An earlier copy there gets a number. Raises OSError."""
+    copy, content = path.with_name(path.name + suffix), path.read_bytes()
+    if copy.exists() and copy.read_bytes() != content:
+        numbered = (copy.with_name(f"{copy.name}.{number}") for number in itertools.count(1))
+        copy.rename(next(candidate for candidate in numbered if not candidate.exists()))
+    write_private(copy, content)
+
+
+def write_private(path: Path, content: str | bytes) -> None:
+    """Replace the content of a file that only its owner may read. Raises OSError."""
+    write_atomically(path, content, mode=PRIVATE)

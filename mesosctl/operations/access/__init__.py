@@ -1,0 +1,1 @@
+"""Who may log in to hosts and services: SSH keys, certificates, passwords and users."""

@@ -1,0 +1,66 @@
+"""The control machine's copy of the keys that encrypt the secrets of apps.
+
+It has a file of its own, because earlier releases drop what they do not know when they rewrite `secrets.json`.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Mapping
+from dataclasses import replace
+from datetime import UTC, datetime
+
+from mesosctl.errors import MesosctlError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster
+from mesosctl.model.private_files import keep_copy, state_folder, write_private
+from mesosctl.model.secret_keys import SecretKeys, format_keys, merge_keys, parse_keys
+from mesosctl.model.state import ClusterState
+
+KEPT = ".before-repair"
+"""Suffix of the copy of a damaged file."""
+
+
+def read(state: ClusterState) -> SecretKeys:
+    """Raises MesosctlError."""
+    try:
+        return parse_keys(state.secret_keys.read_bytes())
+    except FileNotFoundError:
+        return ()
+    except OSError as error:
+        fix = "make it readable for your user, or move it away: Marathon's hosts have a copy"
+        raise MesosctlError(f"cannot be read: {error.strerror}", where=str(state.secret_keys), fix=fix) from None
+
+
+def keep(state: ClusterState, keys: SecretKeys, *, create: bool = False) -> SecretKeys:
+    """Add keys to the stored ones, and return all. With `create`, a first key is generated. Raises MesosctlError."""
+    stored = read(state)
+    if set(keys) <= set(stored) and (stored or not create):
+        return stored
+    with state_folder(state):
+        stored = read(state)  # another process may have been first
+        merged = merge_keys(stored, keys) or (_new_key(),)
+        if state.secret_keys.exists() and state.secret_keys.read_bytes() != format_keys(stored).encode():
+            keep_copy(state.secret_keys, KEPT)
+        write_private(state.secret_keys, format_keys(merged))
+    return merged
+
+
+def completed(cluster: Cluster, facts: Mapping[str, Facts], *, store: bool, create: bool = False) -> Cluster:
+    """The cluster with the keys of this machine and of its servers. Root on an agent must not add one.
+
+    With `store` they are kept here before any host gets or loses one. Raises MesosctlError.
+    """
+    servers = (
+        host_facts for name, host_facts in facts.items() if cluster.has_host(name) and cluster.host(name).is_server
+    )
+    state, keys = ClusterState(cluster.state_dir), merge_keys(*(host_facts.mesos.secret_keys for host_facts in servers))
+    if store:
+        keys = keep(state, keys, create=create)
+    else:
+        keys = merge_keys(read(state), keys) or ((_new_key(),) if create else ())
+    return cluster if keys == cluster.secret_keys else replace(cluster, secret_keys=keys)
+
+
+def _new_key() -> str:
+    return f"{datetime.now(UTC):%Y%m%dT%H%M%SZ}-secret:{secrets.token_urlsafe(32)}"

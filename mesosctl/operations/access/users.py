@@ -1,0 +1,181 @@
+"""`user add` and `user remove`: change the list of users, and give it to all hosts. No service restarts."""
+
+from __future__ import annotations
+
+import os
+import time
+from abc import abstractmethod
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, field, replace
+
+from mesosctl.engine.step import Step
+from mesosctl.errors import MesosctlError, RefusedError, UsageError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Capability
+from mesosctl.model.users import NAME, Level, UserRecord, Users, merge_users
+from mesosctl.operations.base import Operation, Outcome, Plan, PlannedRun
+from mesosctl.operations.context import Context
+from mesosctl.resources.program import APPLY
+from mesosctl.resources.types import Resource
+from mesosctl.security import users, vault
+from mesosctl.shared.logins import hash_password
+from mesosctl.shared.marathon_model import absolute, well_formed
+from mesosctl.support.text import host_list
+from mesosctl.tasks import Stage
+from mesosctl.tasks.mesos import logins
+from mesosctl.tasks.mesos.configuration import agent_flags
+
+SHORTEST_PASSWORD = 12
+_DOCS = "docs/users.md"
+
+
+def _resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """A host that is not installed yet gets its users from `bootstrap`."""
+    installed = facts.mesos.master or facts.mesos.agent or facts.mesos.marathon
+    return logins.resources(cluster, host, facts) if installed else []
+
+
+STEP = Step(Stage("logins", "Logins", ()), _resources)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UserPlan(Plan):
+    user: UserRecord
+    """The new revision."""
+    previous: UserRecord | None = None
+
+
+class _ChangeUser(Operation[UserPlan, Outcome]):
+    name: str
+
+    @abstractmethod
+    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan: ...
+
+    def plan(self, context: Context) -> UserPlan:
+        _require_enforcement(context.cluster)
+        servers = [host.name for host in context.cluster.hosts if host.is_server]
+        if context.facts.keys().isdisjoint(servers):  # only they know what other control machines have changed
+            raise MesosctlError(
+                f"{host_list(servers, 60)} cannot be reached; nothing was changed", fix="mesosctl check"
+            )
+        _require_logins(context)
+        previous = next((user for user in context.cluster.users if user.name == self.name), None)
+        return replace(self._revise(context.cluster, previous), changes=[PlannedRun(context, [STEP])])
+
+    def apply(self, plan: UserPlan, context: Context) -> Outcome:
+        cluster = replace(context.cluster, users=merge_users(context.cluster.users, [plan.user]))
+        context.changing(f"user {self.name}")
+        report = context.with_cluster(cluster).execute([STEP], APPLY, final=True)
+        if not report.interrupted:  # otherwise the servers say whether it has happened
+            users.keep(cluster)
+        return Outcome(report=report)
+
+
+@dataclass(kw_only=True)
+class AddUser(_ChangeUser):
+    """Raises UsageError."""
+
+    action = "user add"
+    name: str
+    level: Level
+    groups: Sequence[str] = ()
+    chosen: str | None = field(default=None, repr=False)
+    """A password that somebody has chosen; None: one is generated."""
+    may_replace: bool = False
+
+    def __post_init__(self) -> None:
+        if not NAME.fullmatch(self.name):
+            fix = "use up to 64 letters, digits and . _ @ -, beginning with a letter or a digit"
+            raise UsageError(f"{self.name!r} is not a valid name", fix=fix)
+        if self.level == "deploy" and not self.groups:
+            raise UsageError("the level deploy needs a group", fix="add --group /NAME, or --group / for all apps")
+        if self.level != "deploy" and self.groups:
+            raise UsageError(f"the level {self.level} covers all groups", fix="leave out --group")
+        if invalid := [group for group in self.groups if not group or ".." in group or not well_formed(group)]:
+            raise UsageError(f"{invalid[0]!r} is not a valid group", fix="write it like /shop or /teams/search")
+        if self.chosen is not None and (len(self.chosen) < SHORTEST_PASSWORD or not self.chosen.isprintable()):
+            what = f"the password must be one line of at least {SHORTEST_PASSWORD} characters"
+            raise UsageError(what, fix="leave out --password-stdin to have one generated")
+        self.password = self.chosen or vault.password()
+
+    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+        if logins.is_reserved(cluster, self.name):
+            raise RefusedError(f"{self.name} is one of the cluster's own credentials", fix="choose another name")
+        exists = previous is not None and previous.is_active
+        if exists and not self.may_replace:
+            fix = "add --replace to give it a new password and these rights"
+            raise RefusedError(f"user {self.name} already exists", fix=fix)
+        if self.level == "deploy" and (agents := list(_agents_without_users(cluster))):
+            what = f"every task runs as root on {host_list(agents, 60)}, so the level deploy cannot be enforced"
+            raise RefusedError(what, fix="remove switch_user from mesos.agent.flags")
+        user = UserRecord(
+            name=self.name,
+            level=self.level,
+            groups=tuple(sorted(set(map(absolute, self.groups)))),
+            hash=hash_password(self.password, os.urandom(16), generated=self.chosen is None),
+            revision=previous.revision + 1 if previous else 1,
+            changed=_now(),
+        )
+        return UserPlan(user=user, previous=previous, question=f"Replace {self.name}?" if exists else "")
+
+
+@dataclass
+class RemoveUser(_ChangeUser):
+    """Removing a user again brings the removal to the hosts that missed it."""
+
+    action = "user remove"
+    name: str
+
+    def _revise(self, cluster: Cluster, previous: UserRecord | None) -> UserPlan:
+        if previous is None:
+            raise UsageError(f"{cluster.name} has no user {self.name}", fix="mesosctl user list")
+        user = replace(previous, hash="", revision=previous.revision + 1, changed=_now())
+        return UserPlan(user=user, previous=previous, question=f"Remove {self.name}?")
+
+
+def current_users(context: Context) -> Users:
+    """The users that this machine and the servers know. Only this machine's if no server answers, with a warning."""
+    cluster = context.cluster
+    if not logins.are_used(cluster):
+        return ()
+    with context.on(*(host for host in cluster.hosts if host.is_server)).run() as run:
+        run.gather()
+    if not run.facts:
+        context.events.warn("warning: no server can be reached, so changes from other control machines are missing")
+    return logins.with_users_of_servers(cluster, run.facts).users
+
+
+def _require_enforcement(cluster: Cluster) -> None:
+    """Raise RefusedError unless the cluster's programs would hold a user to its level."""
+    if not cluster.can(Capability.USERS):
+        raise RefusedError(
+            "users need the bundled runtime: Apache Mesos and Clusterd cannot enforce their levels",
+            fix=f"use mesos.authentication.credentials with ACLs ({_DOCS})",
+        )
+    if cluster.secure is not True:
+        raise RefusedError(f"{cluster.name} is not secured, so anyone can do anything", fix="run: mesosctl secure")
+    if any("logins" in program.flags for program in (cluster.mesos.master, cluster.mesos.agent, cluster.marathon)):
+        raise RefusedError("the inventory sets the flag `logins` itself", fix="remove it, or add the user to that file")
+
+
+def _require_logins(context: Context) -> None:
+    programs = {
+        name: [program for program in (facts.mesos.master, facts.mesos.agent, facts.mesos.marathon) if program]
+        for name, facts in context.facts.items()
+    }
+    if not any(programs.values()):
+        raise RefusedError(f"{context.cluster.name} is not installed yet", fix="run: mesosctl bootstrap")
+    if outdated := [
+        name for name, configured in programs.items() if any("logins" not in one.flags for one in configured)
+    ]:
+        raise RefusedError(f"the version on {host_list(outdated, 60)} has no users", fix="run: mesosctl upgrade")
+
+
+def _agents_without_users(cluster: Cluster) -> Iterable[str]:
+    agents = cluster.with_role(Role.AGENT)
+    return (host.name for host in agents if agent_flags(cluster, host).get("switch_user", "true") in ("false", "0"))
+
+
+def _now() -> str:
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())

@@ -1,0 +1,182 @@
+"""Changes a running ZooKeeper ensemble one server at a time, without losing the quorum: its members, and its TLS.
+
+A new server starts first and copies the data, without a vote. Then the others are restarted one after the other, with
+the new list of members, the leader last. A server that leaves serves until the others do without it; if it leads, it
+first hands that over, because the others would not follow a leader that their list does not have.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+
+from mesosctl.engine.run import Run
+from mesosctl.engine.stage import StageRun
+from mesosctl.model import Cluster, Role, TlsPhase
+from mesosctl.model.report import Result, Status
+from mesosctl.resources.program import STATE_DIR, Mode
+from mesosctl.resources.types import Command, Resource
+from mesosctl.tasks.status import majority
+from mesosctl.tasks.zookeeper import configuration, service, tls
+from mesosctl.tasks.zookeeper.members import MemberChange
+
+STAGE = "zookeeper"
+RESTARTS = {
+    TlsPhase.OFF: "without TLS",
+    TlsPhase.ACCEPTED: "to accept TLS as well",
+    TlsPhase.USED: "to use TLS among the servers",
+    TlsPhase.REQUIRED: "to require TLS among the servers",
+}
+
+
+def announce(run: Run, changes: Sequence[MemberChange]) -> None:
+    """Report in a dry run who joins and who leaves."""
+    for number, change in enumerate(changes, 1):
+        names = ", ".join(_members(change.after))
+        text = f"{'joins' if change.joins else 'leaves'}, step {number} of {len(changes)}; the members will be {names}"
+        if change.host in run.report.hosts:
+            result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=text)
+            run.at(run.cluster.host(change.host), STAGE).results.append(result)
+
+
+def change_members(run: Run, cluster: Cluster, changes: Sequence[MemberChange], mode: Mode) -> Cluster:
+    """Make the changes, and return the cluster with its members after them.
+
+    These are the declared ones. If a server fails, the changes stop there, and the next run continues.
+    """
+    for change in changes:
+        if not _Turn(run, change, mode).take():
+            reached = change.before if change.joins else change.after
+            _tell(run, change.host, reached)
+            return reached
+    return cluster
+
+
+def change_tls(run: Run, cluster: Cluster, phases: Sequence[TlsPhase], mode: Mode) -> bool:
+    """Restart all servers once for each phase; a dry run only reports that. Returns False if one of them failed."""
+    names = _members(cluster)
+    for phase in phases:
+        if not mode.write:
+            result = Result(resource="ZooKeeper ensemble", status=Status.PENDING, message=f"restarts {RESTARTS[phase]}")
+            for name in names:
+                run.at(cluster.host(name), STAGE).results.append(result)
+        elif not _Servers(run, f"TLS {phase.name.lower()}", mode).bring_about(tls.in_phase(cluster, phase), names):
+            for host in run.alive:
+                run.report.hosts[host.name].notes.append(
+                    "the run stopped while ZooKeeper's TLS was being changed: fix what failed, then run this again"
+                )
+            return False
+    return True
+
+
+def _tell(run: Run, host: str, reached: Cluster) -> None:
+    if host in run.report.hosts:
+        names = ", ".join(_members(reached))
+        run.report.hosts[host].notes.append(
+            f"the ZooKeeper ensemble has the members {names} for now: fix what failed, then run this again"
+        )
+
+
+class _Servers:
+    """Reconfigures servers in a stage of their own, which has this title."""
+
+    def __init__(self, run: Run, title: str, mode: Mode) -> None:
+        self._run = run
+        self._title = title
+        self._mode = mode
+
+    def bring_about(self, cluster: Cluster, names: Sequence[str]) -> bool:
+        """Configure these servers for `cluster`, and start or restart them in order. False if one failed."""
+        here = {name: cluster.host(name) for name in names if self._run.is_alive(name)}
+        facts = self._run.facts
+        self._stage(
+            cluster,
+            {
+                name: [
+                    *configuration.resources(cluster, host, facts[name]),
+                    *service.resources(cluster, host, facts[name]),
+                ]
+                for name, host in here.items()
+            },
+        )
+        if len(names) == len(_members(cluster)):  # of two servers the first has to wait for the second
+            self._stage(cluster, {name: [_takes_part(cluster)] for name in here})
+        self._look_again(cluster, here)
+        return bool(here) and all(map(self._run.is_alive, here))
+
+    def _stage(self, cluster: Cluster, resources: Mapping[str, Sequence[Resource]]) -> None:
+        stage = StageRun(run=self._run, name=f"{STAGE} {self._title}", resources=resources, mode=self._mode, last=False)
+        with self._running_on(cluster):
+            stage.take(quorum_role=Role.ZOOKEEPER)
+
+    def _look_again(self, cluster: Cluster, names: Collection[str]) -> None:
+        hosts = [cluster.host(name) for name in names if self._run.is_alive(name)]
+        with self._running_on(cluster):
+            self._run.facts.update(self._run.facts_of(hosts))
+
+    @contextmanager
+    def _running_on(self, cluster: Cluster) -> Iterator[None]:
+        declared, self._run.cluster = self._run.cluster, cluster
+        try:
+            yield
+        finally:
+            self._run.cluster = declared
+
+
+class _Turn(_Servers):
+    """A change of members, from quorum to quorum. Its steps return whether all servers take part afterwards."""
+
+    def __init__(self, run: Run, change: MemberChange, mode: Mode) -> None:
+        super().__init__(run, str(change), mode)
+        self._change = change
+
+    def take(self) -> bool:
+        """Make the change."""
+        before, after, host = self._change.before, self._change.after, self._change.host
+        members = _members(before)
+        if not self._have_quorum(members) and not self.bring_about(before, members):
+            return False
+        if self._change.joins:
+            return self.bring_about(after, [host]) and self.bring_about(after, _members(after))
+        stay = [name for name in members if name != host]
+        if not self._run.is_alive(host):
+            return self.bring_about(after, stay)
+        if len(stay) == 2:
+            # With a list of two, a server cannot follow a leader of three. It would miss what is written meanwhile, and
+            # the other one could not serve without it.
+            return self._retire(host) and self.bring_about(after, stay)
+        if len(stay) > 1 and self._run.facts[host].zookeeper.mode == "leader":
+            server = service.resources(before, before.host(host), self._run.facts[host])
+            self._stage(before, {host: [_handed_over(), *server]})
+        return self.bring_about(after, stay) and self._retire(host)
+
+    def _have_quorum(self, members: Sequence[str]) -> bool:
+        serving = [name for name in members if name in self._run.facts and self._run.facts[name].zookeeper.serves]
+        return len(serving) >= majority(len(members))
+
+    def _retire(self, name: str) -> bool:
+        after = self._change.after
+        self._stage(after, {name: configuration.resources(after, after.host(name), self._run.facts[name])})
+        self._look_again(after, [name])
+        return self._run.is_alive(name)
+
+
+def _members(cluster: Cluster) -> list[str]:
+    return [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+
+
+def _handed_over() -> Command:
+    """Makes the service restart: the other servers elect another leader meanwhile."""
+    return Command(
+        name="leadership handover",
+        check=f"[ -e {STATE_DIR}/dirty/zookeeper ]",
+        apply="true",
+        notify=("zookeeper",),
+    )
+
+
+def _takes_part(cluster: Cluster) -> Command:
+    """Waits until a server is a member of the quorum."""
+    check = f"{service.srvr(cluster)} | grep -q '^Mode: '"
+    wait = f"for _ in $(seq {service.READY_TIMEOUT}); do ! {{ {check}; }} || exit 0; sleep 1; done"
+    return Command(name="member of the ensemble", check=check, apply=f"{wait}; exit 1")

@@ -1,0 +1,166 @@
+"""`replace`: another host takes the place of one that is failing or lost."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from mesosctl.errors import MesosctlError, UsageError
+from mesosctl.inventory import edit
+from mesosctl.inventory.initial import targets
+from mesosctl.model import Cluster, Host, Role, learned
+from mesosctl.model.known_hosts import known_name
+from mesosctl.operations import workflow
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, PlannedRun, Precondition
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.hosts import remove
+from mesosctl.operations.preconditions import quorum_without
+from mesosctl.operations.storage import volume_moves
+from mesosctl.resources.program import APPLY
+from mesosctl.transport.host_key_scan import HostKeyScan, State, scan, store
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Succession(Plan):
+    new: Host
+    host_keys: Sequence[HostKeyScan]
+    """Those of the new host that are not trusted yet."""
+    inventory: bytes
+    """Its text with the new host. It still has the old one, unless that is lost."""
+    departure: remove.Departure
+
+
+class Replace(Operation[Succession, Outcome]):
+    """The new host joins first, and then the old one leaves as with `remove`."""
+
+    action = "replace"
+
+    def __init__(self, cluster: Cluster, removal: remove.Remove, new: str) -> None:
+        """`new` is NAME=ADDRESS. Raises UsageError."""
+        self._removal = removal
+        self._name, self._address = _new_host(new, cluster, removal.host.name, was_swapped=bool(removal.inventory))
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return self._removal.hosts(context)
+
+    def lost(self) -> Sequence[str]:
+        return self._removal.lost()
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [quorum_without(self._removal.host.name)]
+
+    def plan(self, context: Context) -> Succession:
+        old, force = self._removal.host, self._removal.force
+        text = self._inventory(context.cluster)
+        joined = context.with_inventory(text)
+        new = joined.cluster.host(self._name)
+        host_keys = _unknown_keys(joined.cluster, new)
+        if not host_keys:
+            joined.survey([], [new])
+            joined = joined.completed()
+        if force:
+            members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
+            volumes = volume_moves.plan_giving_up(context, old)
+            departure = remove.Departure(
+                host=old, force=True, inventory=text, zookeeper_members=members, volumes=volumes
+            )
+        else:
+            departure = self._departure(context, new, text)
+        departure = replace(departure, upgrade=departure.upgrade or remove.upgrade_of(joined))
+        question = f"Replace {old.name} by {new.name}?"
+        changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
+        return Succession(
+            question=question, changes=changes, new=new, host_keys=host_keys, inventory=text, departure=departure
+        )
+
+    def impact(self, plan: Succession, context: Context) -> Impact:
+        joined, departure = context.with_inventory(plan.inventory).cluster, plan.departure
+        return Impact(applies=joined, leaving=[departure.host.name], interrupted=departure.interrupted)
+
+    def apply(self, plan: Succession, context: Context) -> Outcome:
+        old, joined = plan.departure.host, context.with_inventory(plan.inventory)
+        store(joined.cluster, plan.host_keys)
+        # Only a trusted host can be asked, so this is the first time that the safety checks see the new one.
+        joined.survey([plan.new])
+        joined = joined.completed()
+        if plan.host_keys:
+            joined.check(workflow.steps_for(joined.limit))
+        if plan.departure.force:
+            remove.abandon(context, plan.departure)
+            return Outcome()
+        joined = remove.write_inventory(context, old.name, plan.inventory)
+        expect(joined.execute(workflow.steps_for(joined.limit), APPLY), remove.AGAIN)
+        departure, fix = self._departure(joined, plan.new), f"see the new plan: mesosctl remove {old.name}"
+        if departure.moves and plan.departure.moves:
+            departure.moves.check_against(plan.departure.moves, old.name, fix)
+        if departure.moves_volumes:
+            departure.volumes.check_against(plan.departure.volumes, old.name, fix)
+        for change in departure.changes:
+            change.check()
+        remove.depart(joined, departure, self._removal.timeout, self._removal.meter)
+        return Outcome()
+
+    def _departure(self, context: Context, new: Host, inventory: bytes | None = None) -> remove.Departure:
+        old, delete_volumes = context.cluster.host(self._removal.host.name), self._removal.delete_volumes
+        return remove.departure(context, old, delete_volumes=delete_volumes, inventory=inventory, successor=new.name)
+
+    def _inventory(self, cluster: Cluster) -> bytes:
+        old, force = self._removal.host, self._removal.force
+        text = self._removal.inventory or edit.read(cluster.path)
+        if not cluster.has_host(self._name):
+            free_id = learned.next_zookeeper_id(cluster)
+            text = edit.with_successor(
+                cluster.path, old.name, self._name, self._address, keep=not force, zookeeper_id=free_id, data=text
+            )
+        elif force:  # the operator or an interrupted run has added it
+            text = edit.without_host(cluster.path, old.name, text)
+        return edit.with_lost_host(cluster.path, text, remove.address_of(old)) if force else text
+
+
+def _new_host(text: str, cluster: Cluster, old: str, *, was_swapped: bool) -> tuple[str, str]:
+    """Name and address. `was_swapped`: the file no longer lists the old host. Raises UsageError."""
+    [target] = targets([text], are_named_after_address=cluster.origins.has_lists)
+    if (target.user, target.port) != ("root", 22):
+        raise UsageError("the new host uses the SSH login of the old one", fix="specify only NAME=ADDRESS")
+    taken = [
+        (host.name, host.address)
+        for host in cluster.hosts
+        if target.name == host.name or target.address == host.address
+    ]
+    was_added = (
+        taken == [(target.name, target.address)]
+        and target.name != old
+        and (was_swapped or remove.departure_marker(cluster, old).exists())
+    )
+    if taken and not was_added:
+        fix = f"specify a new host; to remove the old one without a replacement: mesosctl remove {old}"
+        raise UsageError(f"{target.name} or its address is already in the inventory", fix=fix)
+    return target.name, target.address
+
+
+def _unknown_keys(cluster: Cluster, host: Host) -> list[HostKeyScan]:
+    """The SSH host keys that are not known yet. Raises MesosctlError if the host does not answer, or its key differs
+    from the known one."""
+    findings = scan(cluster, [host])
+    for finding in findings:
+        if finding.problem:
+            raise finding.problem
+        if finding.state is State.CHANGED:
+            raise _changed_key(cluster, finding)
+    return [finding for finding in findings if finding.state is State.UNKNOWN]
+
+
+def _changed_key(cluster: Cluster, finding: HostKeyScan) -> MesosctlError:
+    """`hosts trust --replace` would not help, because the inventory does not have the host yet."""
+    assert finding.key
+    what = f"its SSH host key has changed, or is revoked: it presents {finding.key.fingerprint}"
+    if finding.pinned or not finding.stored:
+        return MesosctlError(what, where=finding.host, fix=f"check that key, and host_keys in {cluster.path.name}")
+    known = finding.stored[0]
+    forget = shlex.join(["ssh-keygen", "-R", known_name(finding.address, finding.port), "-f", known.file])
+    return MesosctlError(
+        f"its SSH host key has changed: it presents {finding.key.fingerprint}, but {known.source} has another",
+        where=finding.host,
+        fix=f"if the host was reinstalled, compare that fingerprint and forget the old key: {forget}",
+    )

@@ -1,0 +1,79 @@
+"""Releases the locks that a killed run has left on the hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from mesosctl.engine import probe
+from mesosctl.engine.lock import is_running_here, release_program
+from mesosctl.engine.lock_holder import FINISHING, Holder, by_run, locks_text
+from mesosctl.engine.run import Run
+from mesosctl.errors import RefusedError
+from mesosctl.model import Host
+from mesosctl.model.report import HostFailure, HostReport, Report
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.tasks.safety_checks import authority
+
+QUESTION = "If that run is still in progress, it will stop at its next step. Release the locks?"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class UnlockPlan(Plan):
+    holders: Mapping[str, Holder]
+    """By host."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Unlocked(Outcome):
+    released: Sequence[str]
+
+
+class Unlock(Operation[UnlockPlan, Unlocked]):
+    """The reports of its plan and outcome have the hosts that could not be asked or released."""
+
+    action = "unlock"
+    works_without_vault = True
+    # The machine that left the locks may have been the only one with the current secrets and inventory.
+    accepts = (authority.CLUSTER_SECRETS, authority.CLUSTER_SECURED)
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()
+
+    def plan(self, context: Context) -> UnlockPlan:
+        with context.run() as run:
+            answers = probe.ask(run, "lock", lambda host: "! read_lock || say_holder held_by\n")
+        texts = {host.name: answers[host.name].first("held_by") for host in run.alive}
+        holders = {name: Holder.parse(text) for name, text in texts.items() if text}
+        for holder, _ in by_run(holders):
+            if is_running_here(holder):
+                raise RefusedError(
+                    f"{locks_text(holders)}\n  that run is still alive on this machine, as process {holder.client}",
+                    fix="wait for it to finish, or stop it with Ctrl-C: it releases its locks itself",
+                )
+        if any(holder.program for holder in holders.values()):
+            raise RefusedError(locks_text(holders), fix=FINISHING)
+        return UnlockPlan(pending=bool(holders), question=QUESTION, holders=holders, report=run.report)
+
+    def apply(self, plan: UnlockPlan, context: Context) -> Unlocked:
+        hosts = [host for host in context.limit.hosts if host.name in plan.holders]
+        with context.on(*hosts).run() as run:
+            _release(run, plan.holders)
+        for host in run.alive:
+            holder = plan.holders[host.name]
+            context.changing(f"lock of {holder.owner} (run {holder.run})", host.name)
+        failures = {**(plan.report.failures if plan.report else {}), **run.report.failures}
+        report = Report(run_id=run.report.run_id, cluster=context.cluster.name, action=self.action)
+        report.hosts = {name: HostReport(host=name, failure=failure) for name, failure in failures.items()}
+        context.ledger.reports.append(report)
+        return Unlocked(report=report, released=[host.name for host in run.alive])
+
+
+def _release(run: Run, holders: Mapping[str, Holder]) -> None:
+    """Only the locks that were shown: one that another run has taken meanwhile stays."""
+    answers = probe.ask(run, "unlock", lambda host: release_program(holders[host.name].run))
+    for host in run.alive:
+        if text := answers[host.name].first("held_by"):
+            message = f"the run has since started {Holder.parse(text).work}; its lock will be released when that ends"
+            run.fail(host, "unlock", HostFailure(cause="locked", message=message))

@@ -1,0 +1,1 @@
+"""Brings a cluster back after it has lost its data, its quorum or its secrets."""

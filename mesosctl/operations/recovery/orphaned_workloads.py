@@ -1,0 +1,200 @@
+"""What an older state of Marathon costs: the tasks that it ends, and the volumes that it releases.
+
+Marathon gives up whatever it has no instance for. ZooKeeper cannot say what that is, since it is the very thing that
+is lost or behind. So the agents are asked, and the files of those that do not run are read.
+"""
+
+from __future__ import annotations
+
+import re
+import secrets
+import time
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from mesosctl.clients.volumes import Task, Volume, report_from_disk
+from mesosctl.facts import Facts
+from mesosctl.model import Host, Role
+from mesosctl.operations.backup import trees
+from mesosctl.operations.backup.contents import Data
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts.drain import drained_hosts
+from mesosctl.operations.recovery.recovery_steps import run_steps
+from mesosctl.operations.setup import services
+from mesosctl.problems import Problem
+from mesosctl.support.text import host_list, plural
+from mesosctl.tasks.marathon.component import COMPONENT as MARATHON
+from mesosctl.tasks.marathon.configuration import marathon_flags
+from mesosctl.tasks.marathon.service import framework
+from mesosctl.tasks.mesos.configuration import agent_flags
+
+LOST_VOLUMES = "lost-volumes"
+COPY_FIRST = "save the data that you need first: mesosctl volume export APP FILE"
+END_SECONDS = 90
+"""How long the tasks may take to end."""
+OFFER_SECONDS = 15
+"""How long Marathon may then take to release their volumes."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Workloads:
+    """The tasks and volumes of Marathons on the agents."""
+
+    tasks: tuple[Task, ...] = ()
+    volumes: tuple[Volume, ...] = ()
+    unasked: tuple[str, ...] = ()
+    """Hosts that may have more."""
+    summary: trees.OnAgents = trees.NOT_ASKED
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Losses:
+    tasks: tuple[Task, ...] = ()
+    """They will end."""
+    volumes: tuple[Volume, ...] = ()
+    """They will be released."""
+    trash: Mapping[str, str] = field(default_factory=dict)
+    """How long a host keeps released volumes. One that is missing deletes them."""
+    ownerless: tuple[Volume, ...] = ()
+    """Volumes of former Marathons. Nobody will use or release them."""
+    former_marathons: tuple[str, ...] = ()
+    """Framework ids of those that still have tasks."""
+    unasked: tuple[str, ...] = ()
+    """Hosts whose tasks and volumes are unknown."""
+    may_have_volumes: bool = False
+    """Whether Marathon can create any."""
+
+    def volume_lines(self) -> Iterator[str]:
+        for volume in self.volumes:
+            kept = self.trash.get(volume.host)
+            fate = f"go to the trash, for {kept}" if kept else "be deleted: this agent has no trash"
+            yield f"the volume of {volume.app} on {volume.host} will {fate}\n    {volume.path}"
+        if self.unasked and self.may_have_volumes:
+            yield (
+                f"{host_list(self.unasked, 60)} is not responding: any newer volumes there will be released once the "
+                "agent is back"
+            )
+
+    def refusals(self, reason: str) -> Iterator[Problem]:
+        """The refusal to release volumes, if any is at stake. `reason` says why the state lacks them."""
+        if lines := list(self.volume_lines()):
+            hosts = tuple(sorted({*(volume.host for volume in self.volumes), *self.unasked}))
+            apps = tuple(sorted({volume.app for volume in self.volumes}))
+            text = "\n    ".join([f"{reason}:", *lines])
+            yield Problem(LOST_VOLUMES, hosts, text, COPY_FIRST, apps=apps, may_be_accepted=True)
+
+
+def ask(context: Context) -> Workloads:
+    """What the agents of the context's cluster have, whether or not they run or are registered."""
+    cluster, facts = context.cluster, context.facts
+    agents = cluster.with_role(Role.AGENT)
+    with context.apis() as apis:
+        answers = apis.agent_reports([host for host in agents if host.name in facts])
+    reports = [report_from_disk(agent.host, facts[agent.host].mesos) if agent.error else agent for agent in answers]
+    complete = {agent.host for agent in answers if not agent.error or _has_one_disk(facts[agent.host])}
+    name = framework(cluster)
+    # The files of Apache's agent give only a framework's id.
+    tasks = [
+        task for agent in reports for task in agent.tasks if task.app and task.framework in (name, task.framework_id)
+    ]
+    volumes = [volume for agent in reports for volume in agent.volumes if volume.app]
+
+    def hostnames(hosts: Sequence[Host]) -> frozenset[str]:
+        return frozenset(agent_flags(cluster, host)["hostname"] for host in hosts)
+
+    unasked = [host for host in agents if host.name not in complete]
+    summary = trees.OnAgents(
+        frameworks=frozenset({task.framework_id for task in tasks} | {volume.framework_id for volume in volumes}),
+        volumes=frozenset(volume.id for volume in volumes),
+        asked=hostnames([host for host in agents if host.name in complete]),
+        unasked=hostnames(unasked),
+    )
+    return Workloads(
+        tasks=tuple(tasks), volumes=tuple(volumes), unasked=tuple(host.name for host in unasked), summary=summary
+    )
+
+
+def of(context: Context, workloads: Workloads, state: Data, framework_id: str, *, former: str = "") -> Losses:
+    """What it costs if Marathon runs with this `state` and `framework_id` ("" if that is unknown, as Apache's is).
+
+    `former` is the id that it has until then.
+    """
+    cluster, instances, abandoned = context.cluster, trees.instances_of(state), trees.abandoned(state)
+
+    def is_own(owner: str) -> bool:
+        return not framework_id or owner in ("", framework_id)
+
+    tasks = [task for task in workloads.tasks if task.framework_id not in abandoned]
+    predecessors = {task.framework_id for task in tasks if not is_own(task.framework_id)}
+    volumes = [volume for volume in workloads.volumes if not instances.has_volume(volume.id)]
+    marathons = cluster.with_role(Role.MARATHON)
+    return Losses(
+        tasks=tuple(task for task in tasks if task.framework_id in predecessors or not instances.has_task(task.id)),
+        volumes=tuple(volume for volume in volumes if is_own(volume.framework_id)),
+        trash={name: kept for name, facts in context.facts.items() if (kept := _retention(facts))},
+        ownerless=tuple(
+            volume
+            for volume in volumes
+            if not is_own(volume.framework_id) and volume.framework_id in (former, *predecessors)
+        ),
+        former_marathons=tuple(sorted(predecessors)),
+        unasked=workloads.unasked,
+        may_have_volumes=any("mesos_role" in marathon_flags(cluster, host) for host in marathons),
+    )
+
+
+def end_former_marathons(context: Context, framework_ids: Sequence[str]) -> None:
+    """End the tasks of Marathons that will never subscribe again. Their volumes stay."""
+    for framework_id in framework_ids:
+        context.changing(f"teardown of the previous Marathon {framework_id}")
+        with context.apis() as apis:
+            apis.master().tear_down(framework_id)
+
+
+def await_release(context: Context, losses: Losses) -> None:
+    """Return once Marathon has released the volumes, so that this happens while the operator watches.
+
+    Marathon releases a volume when it is offered. Apache's and that of 0.2 ask for no offers while they are idle, but
+    get all of them after a restart.
+    """
+    drained = drained_hosts(context).values() if losses.volumes else ()
+    not_offered = {volume for volume in losses.volumes if volume.host in drained}
+    left = _unreleased(context, set(losses.volumes) - not_offered, losses.tasks)
+    if left:
+        marathon = services.restart_step(MARATHON, secrets.token_hex(4))
+        run_steps(context, [marathon], "The volumes are not released yet. Next: mesosctl restart marathon")
+        left = _unreleased(context, left, losses.tasks)
+    left |= not_offered
+    if released := len(losses.volumes) - len(left):
+        context.events.say(f"Released {plural(released, 'volume')}")
+    for volume in sorted(left, key=lambda volume: volume.id):
+        context.events.warn(
+            f"{volume.host}: {volume.path} is not released yet, and will be once Marathon is offered it"
+        )
+
+
+def _unreleased(context: Context, volumes: Collection[Volume], ending: Collection[Task]) -> set[Volume]:
+    """The volumes that are still there a while after the `ending` tasks of their hosts have ended."""
+    left, ending_ids = set(volumes), {task.id for task in ending}
+    began = last_task_seen = time.monotonic()
+    with context.apis() as apis:
+        while left and time.monotonic() < min(began + END_SECONDS, last_task_seen + OFFER_SECONDS):
+            time.sleep(1)
+            for report in apis.agent_reports([context.cluster.host(name) for name in {kept.host for kept in left}]):
+                present = {volume.id for volume in report.volumes}
+                left = {kept for kept in left if kept.host != report.host or report.error or kept.id in present}
+                if any(task.id in ending_ids for task in report.tasks):
+                    last_task_seen = time.monotonic()
+    return left
+
+
+def _has_one_disk(facts: Facts) -> bool:
+    """Whether all volumes of an agent are in its work_dir. Further disks can only be declared in JSON."""
+    resources = facts.mesos.agent.flags.get("resources", "") if facts.mesos.agent else ""
+    return not resources.startswith("file://") and '"source"' not in resources
+
+
+def _retention(facts: Facts) -> str:
+    """As the host has it: the inventory's value may not have been applied yet."""
+    retention = facts.mesos.agent.flags.get("volume_retention", "") if facts.mesos.agent else ""
+    return retention if re.search("[1-9]", retention) else ""

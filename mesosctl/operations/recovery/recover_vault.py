@@ -1,0 +1,197 @@
+"""`recover secrets`: makes a secured cluster manageable again after the control machine's state was lost.
+
+The hosts have all passwords and their own certificates, but not the key of the authority. So what they have is stored
+as the old generation of a rotation that has just begun, and `secure.rotate` does the rest, without an outage.
+"""
+
+from __future__ import annotations
+
+import base64
+import json
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from datetime import UTC, datetime
+
+from mesosctl.engine.probe import ask
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster, Role
+from mesosctl.model.private_files import keep_copy, state_folder
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import AGENT, SEED, Certified, Generation, Identity, Vault, agent_principal, authorities
+from mesosctl.operations import workflow
+from mesosctl.operations.access import secure
+from mesosctl.operations.base import Impact, Operation, Plan, PlannedRun, Precondition
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.dependents.before import LOST_AUTHORITY
+from mesosctl.operations.preconditions import LOST, all_hosts_selected
+from mesosctl.security import certificates, held, vault
+from mesosctl.security.secured import secured
+from mesosctl.support.text import host_list
+from mesosctl.tasks.common import has_made_login
+from mesosctl.tasks.mesos.configuration import configuration_directory
+from mesosctl.tasks.mesos.security import SEEDS
+from mesosctl.tasks.safety_checks import authority
+from mesosctl.tasks.zookeeper.tls import KEYSTORE
+from mesosctl.templates.filters import sh
+
+KEPT = ".before-recovery"
+"""Suffix of the copy of secrets that were not the cluster's."""
+FILES = ("ca.pem", "credentials", SEEDS, "zk", "zk-logins", "certificate.pem", "key.pem")
+"""Of the configuration directory."""
+
+HostFiles = Mapping[str, str]
+"""The content of a host's `FILES` and of ZooKeeper's `KEYSTORE`; "" for a missing one."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RecoveryPlan(Plan):
+    recovered: Vault | None = None
+    """The secrets to store; None if this machine has them, and only the rotation is left."""
+    replaces: bool = False
+    """This machine has secrets that are not the cluster's."""
+    unreachable: Sequence[str] = ()
+    """The rotation has to wait for these hosts."""
+
+
+class RecoverSecrets(Operation[RecoveryPlan, secure.Rotated]):
+    action = "recover secrets"
+    works_without_vault = True
+    accepts_with = action
+
+    def __init__(self, *, pause: bool = False) -> None:
+        self._pause = pause
+        self.accepts = [authority.CLUSTER_SECRETS, *([LOST_AUTHORITY] if pause else [])]
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [all_hosts_selected("secrets are recovered from all hosts at once")]
+
+    def plan(self, context: Context) -> RecoveryPlan:
+        cluster, trusted = context.cluster, {name: facts.identity.authorities for name, facts in context.facts.items()}
+        unreachable = list(context.ledger.unreachable)
+        if not any(trusted.values()):
+            if unreachable:
+                raise _no_master(context)
+            raise RefusedError("no host has certificates or passwords to recover", fix="run: mesosctl secure")
+        stored = vault.read(ClusterState(cluster.state_dir))
+        current = None if authority.out_of_date(cluster, trusted) else stored
+        if current and not current.newest.authority.key:
+            current = vault.with_successor(replace(current, hosts={}), cluster)
+            context = context.with_cluster(secured(cluster, current)).completed()
+        if current and not current.rotating:
+            return RecoveryPlan(pending=False)
+        plan = RecoveryPlan(question=f"Recover the secrets of {cluster.name}?", unreachable=unreachable)
+        if not unreachable:
+            rotating = context.accepting(secure.FRAMEWORKS, "zookeeper-login")
+            plan = replace(plan, changes=[PlannedRun(rotating, workflow.steps_for(context.limit))])
+        if current and current is stored and not current.is_recovering:
+            return plan
+        files = _read_hosts(context)
+        recovered = current or from_masters(cluster, files)
+        if not recovered:
+            raise _no_master(context)
+        return replace(plan, recovered=with_certificates(recovered, files), replaces=bool(stored and not current))
+
+    def impact(self, plan: RecoveryPlan, context: Context) -> Impact:
+        if plan.unreachable:
+            return Impact()
+        replaces_authority = secure.uses_old_authority(plan.recovered or context.cluster.vault)
+        return Impact(applies=context.cluster, replaces_authority=replaces_authority)
+
+    def apply(self, plan: RecoveryPlan, context: Context) -> secure.Rotated:
+        if plan.recovered:
+            state = ClusterState(context.cluster.state_dir)
+            context.changing("certificates and passwords")
+            with state_folder(state):
+                if plan.replaces:
+                    keep_copy(state.secrets, KEPT)
+                vault.write(state, plan.recovered)
+        if plan.unreachable:
+            raise MesosctlError(
+                "this machine has the cluster's passwords again, but they cannot be replaced while "
+                f"{host_list(plan.unreachable, 60)} cannot be reached",
+                fix=f"bring it back, and run this again. {LOST}",
+            )
+        return secure.rotate(context.accepting(secure.FRAMEWORKS), pause=self._pause)
+
+
+def from_masters(cluster: Cluster, files: Mapping[str, HostFiles]) -> Vault | None:
+    """The generations that the masters accept, followed by a new one. None if no master has intact files.
+
+    In an interrupted rotation hosts are at most one step apart, so all of them accept what any master uses.
+    """
+    masters = [files[host.name] for host in cluster.with_role(Role.MASTER) if host.name in files]
+    agreeing = Counter(master["ca.pem"] for master in masters)
+    for master in sorted(masters, key=lambda master: -agreeing[master["ca.pem"]]):
+        try:
+            seeds = json.loads(master[SEEDS] or "{}")
+            generations = _generations(cluster, master, seeds.get("generations", ()))
+            revoked = vault.revocations(seeds.get("revoked", ()))
+        except (ValueError, LookupError, TypeError, AttributeError):
+            continue
+        if generations:
+            return vault.with_successor(Vault(generations, {}, vault.password(), revoked=revoked), cluster)
+    return None
+
+
+def with_certificates(recovered: Vault, files: Mapping[str, HostFiles]) -> Vault:
+    """The secrets with the certificates that the hosts have. They stay in use until all trust the new authority."""
+    hosts = {
+        name if certificates.identifies_clients(certified.identity.certificate) else agent_principal(name): certified
+        for name, host_files in files.items()
+        if (certified := _certified(host_files, recovered))
+    }
+    return replace(recovered, hosts={**recovered.hosts, **hosts})
+
+
+def _generations(cluster: Cluster, master: HostFiles, seeds: Sequence[Mapping[str, str]]) -> tuple[Generation, ...]:
+    """Each file lists the generations in the same order. What the inventory sets itself is in none."""
+    credentials = json.loads(master["credentials"])["credentials"]
+    logins = [master["zk"].removeprefix("zk://").rpartition("@")[0], *master["zk-logins"].split()]
+    zookeeper = [login.partition(":")[2] for login in logins if login and has_made_login(cluster)] or [vault.password()]
+    generations = []
+    for index, certificate in enumerate(held.blocks(master["ca.pem"], "CERTIFICATE")):
+        [made] = (entry.made for entry in authorities(certificate))
+        passwords = {
+            principal: _nth([entry["secret"] for entry in credentials if entry["principal"] == principal], index)
+            for principal in vault.PRINCIPALS
+            if principal != AGENT or not seeds
+        }
+        passwords |= {name: seeds[index][name] for name in (AGENT, SEED) if seeds}
+        seconds = datetime.fromisoformat(made).replace(tzinfo=UTC).timestamp()
+        generations.append(Generation(seconds, Identity(certificate, ""), passwords, _nth(zookeeper, index)))
+    return tuple(generations)
+
+
+def _certified(files: HostFiles, recovered: Vault) -> Certified | None:
+    pem = files["certificate.pem"] + files["key.pem"] or files[KEYSTORE]
+    return certificates.adopted(held.identity_in(pem), recovered.trusted)
+
+
+def _read_hosts(context: Context) -> dict[str, HostFiles]:
+    paths = {name: f"{configuration_directory(context.cluster)}/{name}" for name in FILES} | {KEYSTORE: KEYSTORE}
+    program = "".join(f'tell {name} "$(base64 -w 0 {sh(path)} 2>/dev/null)"\n' for name, path in paths.items())
+    with context.on(*(host for host in context.cluster.hosts if host.name in context.facts)).run() as run:
+        answers = ask(run, "secrets", lambda host: program)
+    expect(run.report, secure.AGAIN)
+    return {
+        host: {name: base64.b64decode(answer.first(name)).decode(errors="replace") for name in paths}
+        for host, answer in answers.items()
+    }
+
+
+def _no_master(context: Context) -> MesosctlError:
+    masters = [host.name for host in context.cluster.with_role(Role.MASTER)]
+    for name, failure in context.ledger.unreachable.items():
+        if name in masters:
+            what = f"{failure.cause}: {failure.message}\n  The passwords are on the masters; nothing was changed"
+            return MesosctlError(what, where=name, fix=failure.fix)
+    return MesosctlError(
+        f"no master has intact certificates and passwords in {configuration_directory(context.cluster)}",
+        fix="check mesos.prefix in the inventory, or import a backup: mesosctl state import FILE",
+    )
+
+
+def _nth(values: Sequence[str], index: int) -> str:
+    """A password that a rotation does not replace is listed only once."""
+    return values[min(index, len(values) - 1)]

@@ -1,0 +1,309 @@
+"""`restore`: puts the apps, settings and volumes of a backup into a cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+from dataclasses import dataclass, field, replace
+
+from mesosctl.clients.errors import Unavailable
+from mesosctl.clients.residents import Residents, ResidentsUnsupported
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.facts import Facts
+from mesosctl.inspection import disasters
+from mesosctl.model import Cluster, Role
+from mesosctl.model.distribution import MarathonKind
+from mesosctl.model.secret_keys import SecretKeys
+from mesosctl.model.vault import OBTAIN
+from mesosctl.operations.apps.restored import await_tasks
+from mesosctl.operations.backup import instances, secret_keys, trees, znodes
+from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.backup.volumes import SavedData, is_selected, require_matches
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondition
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts.drain import drained_hosts
+from mesosctl.operations.preconditions import reachable
+from mesosctl.operations.recovery import orphaned_workloads, recovery_steps
+from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
+from mesosctl.operations.recovery.recovery_steps import (
+    BEFORE_MARATHON,
+    DECISIVE,
+    run_steps,
+    start_zookeeper,
+    stop_clients,
+)
+from mesosctl.operations.refusals import SafetyRefusal
+from mesosctl.operations.setup import services
+from mesosctl.operations.storage.volume_data import require_filling
+from mesosctl.problems import Problem
+from mesosctl.problems.accepted import Accepted
+from mesosctl.support.text import some
+from mesosctl.tasks.safety_checks import runtime, zookeeper_state
+from mesosctl.transport import TransportError
+
+LOST_APPS, LOST_SETTINGS = "lost-apps", "lost-settings"
+NOT_STOPPED = (
+    "Nothing was restored: a running Marathon would write its own state. Run this again, or go back with "
+    "mesosctl start-cluster. If a host is permanently gone, remove it from the inventory first."
+)
+COPY_APPS = "copy the apps from the running cluster (docs/migrating.md#from-marathon)"
+UNFINISHED = "The restore is not finished, and Marathon will stay stopped until it is. Run the same command again."
+NOT_STARTED = "Everything has been restored, but some services are not running. Next: mesosctl start-cluster"
+NOT_FILLED = "Apps whose volumes have not been filled will stay stopped until they are. Run the same command again."
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class RestorePlan(Plan):
+    resumed: bool
+    """An earlier restore was interrupted."""
+    others: list[str]
+    """The backup's other trees in ZooKeeper that the cluster lacks."""
+    lost: trees.Lost
+    empty_volumes: Sequence[str]
+    """Apps that will start with an empty volume, because no agent of this cluster has theirs."""
+    starts_zookeeper: bool = False
+    """ZooKeeper does not serve, so the plan knows nothing of its present data."""
+    workloads: Workloads = field(default_factory=Workloads)
+    losses: Losses = field(default_factory=Losses)
+    ending_runs: Sequence[tuple[str, str]] = ()
+    """Jobs and their active runs that the backup lacks."""
+    filled: Sequence[SavedVolume] = ()
+    """The volumes of the backup that are filled from it. Its other ones still exist, and keep their newer data."""
+    only_fills: bool = False
+    """An earlier restore has done everything else."""
+    places: Mapping[str, Sequence[str]] = field(default_factory=dict)
+    """By app, the hostname of each restored instance."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Restored(Outcome):
+    empty_volumes: Sequence[str]
+    filled: Sequence[SavedVolume] = ()
+
+
+class RestoreRefusal(SafetyRefusal):
+    """The restore would lose what its `plan` lists."""
+
+    def __init__(self, plan: RestorePlan, refusals: Sequence[Problem], result: str) -> None:
+        self.plan = plan
+        super().__init__(refusals, "restore", result)
+
+
+@dataclass
+class Restore(Operation[RestorePlan, Restored]):
+    data: Data
+    made: str
+    """When the backup was made."""
+    keys: SecretKeys = field(default=(), repr=False)
+    """The backup's keys for the secrets of apps."""
+    saved: SavedData | None = None
+    replaced: Collection[str] = ()
+    """Apps and groups whose volumes are filled even if they still exist."""
+    action = "restore"
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [
+            self._valid_backup,
+            reachable(*DECISIVE),
+            lambda context: check_programs(context.cluster, context.facts, self.data),
+            self._can_fill,
+            lambda context: secret_keys.check(context.cluster, self.data),
+            lambda context: check_login(context.cluster, context.facts),
+        ]
+
+    def plan(self, context: Context) -> RestorePlan:
+        plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
+        return replace(plan, changes=[recovery_steps.start(context)])
+
+    def check(self, plan: RestorePlan, context: Context) -> None:
+        check_lost(plan, context.accepted, self.made)
+
+    def _plan(self, context: Context, *, zookeeper_serves: bool) -> RestorePlan:
+        present = Data({}, {})
+        if zookeeper_serves:
+            with znodes.connected(context.cluster) as zookeeper:
+                present = trees.read(zookeeper, context.cluster)
+        interrupted, question = trees.interrupted(present), f"Restore this into {context.cluster.name}?"
+        if interrupted is None and (unfilled := self._to_fill(present)):
+            nothing = trees.Lost((), ())
+            return RestorePlan(
+                question=question,
+                resumed=True,
+                others=[],
+                lost=nothing,
+                empty_volumes=[],
+                filled=unfilled,
+                only_fills=True,
+                places=instances.hosts_by_app(present),
+            )
+        workloads = orphaned_workloads.ask(context)
+        data = self._fitted(present, workloads)
+        framework = trees.framework_after(data, present, workloads.summary)
+        on_agents = orphaned_workloads.of(context, workloads, data, framework, former=trees.framework_id(present))
+        lost = trees.lost(present, self.data)
+        unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(self.data).keys()
+        knows_agents = trees.agents(present) or not workloads.unasked
+        return RestorePlan(
+            question=question,
+            resumed=interrupted is not None,
+            starts_zookeeper=not zookeeper_serves,
+            others=trees.missing(self.data, present) if interrupted is None else interrupted,
+            lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
+            empty_volumes=trees.without_volumes(data, present, workloads.summary) if knows_agents else [],
+            workloads=workloads,
+            losses=on_agents,
+            ending_runs=sorted(trees.active_runs(present) - trees.active_runs(self.data)),
+            filled=self._to_fill(data),
+            places=instances.hosts_by_app(data),
+        )
+
+    def _fitted(self, present: Data, workloads: Workloads) -> Data:
+        filling = instances.Filling()
+        if self.saved:
+            filling = instances.Filling(
+                reason=self.saved.hold_reason,
+                saved={volume.instance for volume in self.saved.volumes},
+                replaced={volume.instance for volume in self.saved.volumes if is_selected(volume.app, self.replaced)},
+            )
+        return instances.fitted(self.data, present, workloads.summary, filling)
+
+    def _to_fill(self, data: Data) -> list[SavedVolume]:
+        """The saved volumes whose instances are held for them in this state of Marathon."""
+        if not self.saved:
+            return []
+        held = instances.unfilled(data, self.saved.hold_reason)
+        return [volume for volume in self.saved.volumes if volume.instance in held]
+
+    def impact(self, plan: RestorePlan, context: Context) -> Impact:
+        return Impact(interrupted=plan.lost.apps)
+
+    def apply(self, plan: RestorePlan, context: Context) -> Restored:
+        if plan.starts_zookeeper:
+            context = start_zookeeper(context, "Nothing was restored. Run this again once ZooKeeper can start.")
+        if plan.starts_zookeeper or context.preview:
+            # ZooKeeper could not be read before, or apps may have changed while the operator was asked.
+            plan = self._plan(context, zookeeper_serves=True)
+            check_lost(plan, context.accepted, self.made, "nothing was restored")
+        empty: Sequence[str] = ()
+        if plan.only_fills:
+            run_steps(context, services.start_steps(), NOT_FILLED)
+        else:
+            empty = self._restore_state(plan, context)
+        self._fill(context)
+        drained = drained_hosts(context)
+        waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
+        with context.apis() as apis:
+            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say, drained=waiting)
+        return Restored(empty_volumes=empty, filled=plan.filled)
+
+    def _restore_state(self, plan: RestorePlan, context: Context) -> list[str]:
+        """Returns the apps that start with an empty volume.
+
+        Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
+        """
+        cluster, start = context.cluster, services.start_steps()
+        secret_keys.install(context, self.keys)
+        run_steps(context, stop_clients(), NOT_STOPPED)
+        with _writing(context, "the masters' state") as zookeeper:
+            trees.write_masters(zookeeper, cluster, self.data, plan.others)
+        run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
+        orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
+        with _writing(context, "Marathon's state") as zookeeper:
+            data = self._fitted(trees.read(zookeeper, cluster), plan.workloads)
+            empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
+        if empty:
+            context.events.say(
+                f"{some(empty, 'in all')}: will start with an empty volume, because no agent has its old one"
+            )
+        rest = [step for step in start if step.stage.name not in BEFORE_MARATHON]
+        run_steps(context, rest, NOT_FILLED if plan.filled else NOT_STARTED)
+        orphaned_workloads.await_release(context, plan.losses)
+        return empty
+
+    def _fill(self, context: Context) -> None:
+        if not self.saved:
+            return
+        try:
+            self.saved.fill(context)
+        except BaseException:
+            context.events.warn(f"\n{NOT_FILLED}")
+            raise
+
+    def _can_fill(self, context: Context) -> None:
+        """An earlier release would ignore the holds, and start the apps on empty volumes."""
+        require_matches(
+            [volume.app for volume in self.saved.volumes] if self.saved else [], self.replaced, "the backup"
+        )
+        if not self.saved:
+            return
+        require_filling(context.cluster, "the backup has volumes", "restore it into a cluster with the bundled runtime")
+        # Marathon cannot be asked if ZooKeeper has lost its data.
+        with context.apis() as apis, suppress(TransportError, Unavailable):
+            try:
+                Residents(apis.marathon).list()
+            except ResidentsUnsupported as error:
+                raise RefusedError(f"the backup has volumes, and {error.what}", fix=error.fix) from None
+
+    def _valid_backup(self, context: Context) -> None:
+        if damage := trees.damage(self.data):
+            raise RefusedError(f"the backup is damaged: {damage}; nothing was changed", fix="restore another one")
+
+
+def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
+    """Raises RefusedError if the cluster's Marathon or masters could not read what a backup holds."""
+    if not trees.apps(data):
+        return
+    saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
+    present = runtime.marathon_kind(cluster, facts)
+    if saved is not present:
+        raise RefusedError(
+            f"the backup is from a cluster with {saved.value}, and this one has {present.value}",
+            fix=f"restore it into a cluster with {saved.value}, or {COPY_APPS}",
+        )
+    if trees.REGISTRY in data.mesos and not runtime.reads_registry_in_zookeeper(cluster, facts):
+        raise RefusedError(
+            f"the backup is from a cluster with the bundled runtime, and this one has {cluster.mesos_kind.value}",
+            fix=f"restore it into a cluster with the bundled runtime, or {COPY_APPS}",
+        )
+
+
+@contextmanager
+def _writing(context: Context, what: str) -> Iterator[znodes.ZooKeeper]:
+    context.events.say(f"Writing {what}")
+    context.changing(what, context.cluster.with_role(Role.ZOOKEEPER)[0].name)
+    try:
+        with znodes.connected(context.cluster) as zookeeper:
+            yield zookeeper
+    except BaseException:
+        context.events.warn(f"\n{UNFINISHED}")
+        raise
+
+
+def check_login(cluster: Cluster, facts: Mapping[str, Facts]) -> None:
+    """Raises MesosctlError for what would otherwise show only after the services have been stopped."""
+    if any(refusal.id == "zookeeper-login" for refusal in zookeeper_state.refusals(cluster, facts)):
+        raise MesosctlError(
+            "the masters or Marathon log in to ZooKeeper with different credentials from this machine's; nothing "
+            "was changed",
+            fix=f"correct zookeeper.credentials; with `secure: true`, {OBTAIN}",
+        )
+
+
+def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "nothing was changed") -> None:
+    """Raises RestoreRefusal unless the operator accepted everything that would be lost.
+
+    A restore that resumes has already replaced apps and settings, but no volume is released before it ends.
+    """
+    save = "`mesosctl backup OTHER-FILE` saves the apps and settings that ZooKeeper has now"
+    fix = "set them up again afterwards" if plan.starts_zookeeper else save
+    lost = f"these would be lost, as the backup of {made} lacks them or has other versions"
+    losses = []
+    if plan.lost.apps and not plan.resumed:
+        text = f"{lost}: {some(plan.lost.apps, 'in all')}"
+        losses.append(Problem(LOST_APPS, (), text, fix, apps=tuple(plan.lost.apps), may_be_accepted=True))
+    if plan.lost.settings and not plan.resumed:
+        text = f"{lost}: {some(plan.lost.settings, 'in all')}"
+        losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
+    losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
+    if refused := [loss for loss in losses if not accepted.covers(loss)]:
+        raise RestoreRefusal(plan, refused, result)

@@ -1,0 +1,84 @@
+"""`recover without-backup`: continues with a Marathon that has no apps, after ZooKeeper has lost its data.
+
+The tasks of the former Marathon keep serving until the operator has run the apps again. A second call ends them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.clients.volumes import Task, Volume
+from mesosctl.errors import RefusedError
+from mesosctl.inspection import disasters
+from mesosctl.operations.backup import znodes
+from mesosctl.operations.base import Operation, Outcome, Plan, Precondition
+from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import reachable
+from mesosctl.operations.recovery import orphaned_workloads, recovery_steps
+from mesosctl.operations.recovery.recovery_steps import DECISIVE, run_steps, start_zookeeper, stop_clients
+from mesosctl.operations.recovery.restore import check_login
+from mesosctl.operations.setup import services
+
+AGAIN = "Run the same command again."
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class FreshStart(Plan):
+    restarts: bool
+    """False if the cluster has already started afresh."""
+    tasks: Sequence[Task]
+    """Those of former Marathons; likewise the volumes."""
+    volumes: Sequence[Volume]
+    abandoned: Sequence[str]
+    """The ids of all former Marathons."""
+
+
+@dataclass
+class WithoutBackup(Operation[FreshStart, Outcome]):
+    end_tasks: bool
+    action = "recover without-backup"
+
+    def preconditions(self) -> Sequence[Precondition]:
+        return [reachable(*DECISIVE), lambda context: check_login(context.cluster, context.facts)]
+
+    def plan(self, context: Context) -> FreshStart:
+        cluster = context.cluster
+        is_lost, servers = disasters.lost_data(cluster, context.facts), disasters.serving(cluster, context.facts)
+        current, abandoned = disasters.stored_frameworks(cluster, servers) if servers else ("", set())
+        if not is_lost and not abandoned:
+            raise RefusedError(
+                "there is no sign that ZooKeeper has lost its data; nothing was changed",
+                fix="mesosctl start-cluster starts what is stopped, and mesosctl doctor says what else is wrong",
+            )
+        workloads = orphaned_workloads.ask(context)
+
+        def is_former(framework_id: str) -> bool:
+            return framework_id in abandoned or (bool(is_lost) and (not current or framework_id not in ("", current)))
+
+        tasks = [task for task in workloads.tasks if is_former(task.framework_id)]
+        ends = self.end_tasks and bool(tasks)
+        also = ", and kill their tasks" if ends else ""
+        return FreshStart(
+            pending=bool(is_lost) or ends,
+            question=f"Give up the previous apps of {cluster.name}{also}?",
+            changes=[recovery_steps.start(context)] if is_lost else [],
+            restarts=bool(is_lost),
+            tasks=tasks,
+            volumes=[volume for volume in workloads.volumes if is_former(volume.framework_id)],
+            abandoned=sorted({*abandoned, *(task.framework_id for task in tasks)}),
+        )
+
+    def apply(self, plan: FreshStart, context: Context) -> Outcome:
+        if plan.restarts:
+            run_steps(context, stop_clients(), AGAIN)
+            context = start_zookeeper(context, AGAIN)
+            run_steps(context, services.start_steps(), AGAIN)
+            # Last, because it ends the diagnosis, which lets an interrupted run resume.
+            context.changing("the previous Marathon is abandoned")
+            with znodes.connected(context.cluster) as zookeeper:
+                node = context.cluster.marathon.zk_path + disasters.ABANDONED_NODE
+                zookeeper.put(node, " ".join(plan.abandoned).encode())
+        if self.end_tasks:
+            orphaned_workloads.end_former_marathons(context, sorted({task.framework_id for task in plan.tasks}))
+        return Outcome()

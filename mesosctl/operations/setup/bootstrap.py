@@ -1,0 +1,121 @@
+"""`bootstrap`: takes the selected hosts through all stages of the install guide."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, replace
+
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations import hooks, membership, workflow
+from mesosctl.operations.access import agent_logins
+from mesosctl.operations.base import Operation, Plan, planned, with_dry_run
+from mesosctl.operations.context import Context, expect
+from mesosctl.operations.preconditions import data_intact
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import agent_changes, proxy
+from mesosctl.operations.setup.package_removals import SOFTWARE
+from mesosctl.operations.upgrade import canary, implicit
+from mesosctl.operations.upgrade import steps as upgrade
+from mesosctl.resources.program import APPLY, Mode
+from mesosctl.support.text import host_list
+from mesosctl.tasks.common import agent_hostname, is_address
+from mesosctl.tasks.safety_checks import authority, state_folder
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BootstrapPlan(Plan):
+    upgrade: implicit.ImplicitUpgrade | None = None
+    """None if the hosts keep their versions."""
+
+
+@dataclass
+class Bootstrap(Operation[BootstrapPlan, canary.Upgraded]):
+    action: str = "bootstrap"
+    use_canary: bool = True
+    preflight: bool = False
+    """Whether new hosts must pass the preflight checks."""
+    may_shrink = True
+    shows_left_out = True
+
+    def plan(self, context: Context) -> BootstrapPlan:
+        return BootstrapPlan(**planned(context, workflow.steps_for(context.limit), "Make these changes?").fields())
+
+    def check(self, plan: BootstrapPlan, context: Context) -> None:
+        data_intact(context)
+        if self.preflight:
+            from mesosctl.operations.setup.preflight import (
+                new_hosts_are_fit,  # slow to import
+            )
+
+            new_hosts_are_fit(context)
+        if context.limit.stages is None or hooks.CONFIGURE in context.limit.stages:
+            refuse(agent_changes.refusals(context), context.accepted)
+        if any("proxy" in step.stage.components for step in plan.steps):
+            proxy.review(context, command="bootstrap", overrides=context.preview)
+
+    def preview(self, plan: BootstrapPlan, context: Context) -> BootstrapPlan:
+        if masters := _masters_to_tell(context):
+            names = host_list([host.name for host in masters], 60)
+            context.events.say(
+                f"The masters outside --limit ({names}) will get the new agents' logins, without a restart."
+            )
+        _warn_of_unknown_names(context)
+        membership.announce(context)
+        for problem in (*authority.postponed(context.cluster, context.facts), *state_folder.twins(context.cluster)):
+            context.events.warn(f"warning: {problem}; {problem.fix}")
+        if not (_installs(context) and implicit.is_possible(context)):
+            return super().preview(plan, context)
+        tried = with_dry_run(plan)
+        assert tried.report
+        if tried.pending and (new_version := implicit.planned(context, tried.report, use_canary=self.use_canary)):
+            return replace(tried, upgrade=new_version)
+        # A dry run that nobody asked for is not shown, and does not stand in for the run.
+        return tried if context.preview or tried.report.interrupted else plan
+
+    def apply(self, plan: BootstrapPlan, context: Context) -> canary.Upgraded:
+        if masters := _masters_to_tell(context):
+            told = context.on(*masters).execute([agent_logins.step(context.cluster)], APPLY, final=True)
+            expect(told, "then run this again")
+        selected = (context.facts.get(host.name) for host in context.limit.hosts)
+        resumes = context.limit.stages is None and any(facts and facts.upgrading for facts in selected)
+        if not (plan.upgrade or resumes):
+            report = context.execute(plan.steps, Mode(write=True, diff=context.diff), final=True)
+            proxy.explain_failures(context, report)
+            proxy.name_outdated_apps(context)
+            return canary.Upgraded(report=report)
+        steps = [upgrade.keep_step({}), *plan.steps] if plan.upgrade else plan.steps
+        before, canaries = (plan.upgrade.before, plan.upgrade.canaries) if plan.upgrade else ({}, ())
+        if plan.upgrade and plan.upgrade.finalizes_earlier:
+            canary.finalize_earlier(context)
+        upgraded = canary.roll_out(context, before, canaries, steps, implicit=True)
+        proxy.name_outdated_apps(context)
+        return upgraded
+
+
+def _masters_to_tell(context: Context) -> list[Host]:
+    stages = context.limit.stages
+    return agent_logins.masters_to_tell(context) if stages is None or hooks.CONFIGURE in stages else []
+
+
+def _warn_of_unknown_names(context: Context) -> None:
+    """An agent registers under its name, which only the hosts of this run get in /etc/hosts."""
+    cluster, facts = context.cluster, context.facts
+    selected = facts.keys() & {host.name for host in context.limit.hosts}
+    is_joining = any(facts[name].enabled for name in facts.keys() - selected)
+    agents = (host for host in cluster.with_role(Role.AGENT) if host.name in selected)
+    new = [host.name for host in agents if _registers_under_a_new_name(cluster, host, facts[host.name])]
+    if cluster.hosts_file and is_joining and new:
+        context.events.warn(
+            f"warning: the hosts outside --limit do not get {host_list(new, 60)} in /etc/hosts. Health checks, the "
+            "ingress and VIPs may not reach tasks there until you run: mesosctl bootstrap --limit prepare"
+        )
+
+
+def _registers_under_a_new_name(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Whether its agent is new, or a copy of another that is still configured with that one's name."""
+    needs_resolving = agent_hostname(cluster, host) == host.name and not is_address(host.name)
+    return needs_resolving and facts.mesos.agent_hostname != host.name
+
+
+def _installs(context: Context) -> bool:
+    return context.limit.stages is None or SOFTWARE.name in context.limit.stages

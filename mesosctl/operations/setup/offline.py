@@ -1,0 +1,423 @@
+"""Installs from a bundle on hosts that reach no package source.
+
+A look at each host tells which of the bundle's packages and images it needs. These are uploaded, and become a package
+source of apt or dnf that is the only one for this run; the host's own sources stay as they are. Afterwards the uploaded
+files are deleted. See `mesosctl.distribution.offline`.
+"""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import hashlib
+import re
+import shutil
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
+from functools import cached_property, partial
+from pathlib import Path
+from shlex import quote
+
+from mesosctl.distribution import bundled, tarball
+from mesosctl.distribution.offline import contents, dnf, requirements
+from mesosctl.distribution.offline.contents import BundledImage, OfflineBundle, TargetSystem
+from mesosctl.distribution.offline.images import LAYERS
+from mesosctl.engine.probe import ask_one
+from mesosctl.engine.run import FACTS_STAGE, Run
+from mesosctl.engine.scripts import script
+from mesosctl.engine.step import Step
+from mesosctl.errors import RefusedError
+from mesosctl.facts import Facts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.operations.setup import package_removals
+from mesosctl.operations.workflow import IMAGES, PARTS
+from mesosctl.problems import Problem, Severity
+from mesosctl.resources.program import STATE_DIR
+from mesosctl.resources.types import Command, Delivery, File, Packages, Resource, SentFile
+from mesosctl.support.atomic_files import replacing
+from mesosctl.support.text import plural
+from mesosctl.tasks import apt_key
+from mesosctl.tasks.docker.repository import source as docker_source
+from mesosctl.tasks.mesos.python import platform_of, runs_bundled
+from mesosctl.tasks.zookeeper.package import archive_file
+
+UPLOADS = f"{STATE_DIR}/upload"
+SOURCE = f"{STATE_DIR}/source"
+"""The package source on the host, while it is in use."""
+MARK = f"{STATE_DIR}/offline"
+"""Exists on hosts that were installed from a bundle."""
+MIRROR = "point these hosts at a mirror of their repositories, and install the others with --bundle and --limit"
+ARCHIVE_SIZE = 32_000_000
+"""Bytes of an archive in which parts are sent."""
+
+
+@dataclass(slots=True)
+class HostNeeds:
+    """What a host needs of a bundle."""
+
+    system: TargetSystem
+    packages: list[str] = field(default_factory=list)
+    """Files, with those of dependencies."""
+    images: list[BundledImage] = field(default_factory=list)
+    """The images that are not on the host yet."""
+    runs_images: bool = False
+    """Whether it has all images in the end."""
+    there: frozenset[str] = frozenset()
+    """Names of parts that an interrupted run has left there."""
+
+
+class BundleSource:
+    """A bundle as the package source of runs.
+
+    The file is opened when something has to be installed: other commands do not need it.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.needs: dict[str, HostNeeds] = {}
+        """What the hosts of the latest run need; hosts on which nothing is installed are not in it."""
+        self.problems: dict[str, list[str]] = {}
+        """Why the bundle does not fit hosts of the latest run."""
+        self._path = path
+        self._other_systems: dict[str, TargetSystem] = {}
+        """Systems of hosts that the bundle is not for."""
+        self._need_mirror: set[str] = set()
+        """Hosts with a system that no bundle is for."""
+        self._conflicts = False
+        """Whether dependencies cannot be resolved on a host."""
+        self._verified: set[str] = set()
+
+    @cached_property
+    def bundle(self) -> OfflineBundle:
+        return contents.read(self._path)
+
+    @cached_property
+    def _indices(self) -> dict[str, _Index]:
+        self._verify(f"{system.folder}/{system.index}" for system in self.bundle.manifest.systems)
+        return {system.folder: _Index(self.bundle, system) for system in self.bundle.manifest.systems}
+
+    def provide_tarballs(self, cluster: Cluster) -> None:
+        """Bring the inventory's tarballs to the control machine. Raises RefusedError if the bundle lacks one."""
+        self._provide(cluster, tarball.declared(cluster))
+
+    def _provide(self, cluster: Cluster, tarballs: Iterable[tarball.DeclaredTarball]) -> None:
+        for declared in tarballs:
+            path, name = archive_file(cluster, declared.tarball), f"tarballs/{declared.tarball.sha256}"
+            if path.exists() or not declared.tarball.is_remote:
+                continue
+            if name not in self.bundle.manifest.files:
+                raise self._unfit([f"it lacks the {declared.title}"])
+            self._verify([name])
+            path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
+            with self.bundle.open(name) as content, replacing(path, sync=False) as file:
+                shutil.copyfileobj(content, file)
+
+    def gather_packages(self, run: Run, steps: Sequence[Step]) -> None:
+        """Find out what the run's hosts need for these steps. Raises RefusedError if the bundle lacks any of it, or if
+        a part that they need is damaged."""
+        self.survey(run, steps)
+        if self.problems:
+            hosts: dict[str, list[str]] = {}
+            for host, problems in self.problems.items():
+                for problem in problems:
+                    hosts.setdefault(problem, []).append(host)
+            raise self._unfit([f"{', '.join(names)}: {problem}" for problem, names in hosts.items()])
+        if any("zookeeper_package" in step.stage.components for step in steps):
+            self._provide(run.cluster, tarball.pinned_for_hosts(run.cluster, run.facts))
+
+    def survey(self, run: Run, steps: Sequence[Step]) -> None:
+        """Find out what the run's hosts need for these steps, and which hosts the bundle does not fit.
+
+        A host that fails drops out of the run. Raises RefusedError for a damaged bundle.
+        """
+        self.needs, self.problems, self._other_systems, self._need_mirror = {}, {}, {}, set()
+        self._conflicts = False
+        installs = package_removals.SOFTWARE.name in (step.stage.name for step in steps)
+        wanted = {host.name: _wanted(steps, run.cluster, host, run.facts[host.name]) for host in run.alive}
+        if not installs and not any(wanted.values()):
+            return
+
+        for host in run.alive:
+            own = requirements.of_host(run.facts[host.name])
+            if system := self.bundle.system(own.os, own.architecture):
+                run.facts[host.name] = replace(run.facts[host.name], offered_python=requirements.offered_python(system))
+                wanted[host.name] = _wanted(steps, run.cluster, host, run.facts[host.name])
+
+        def work(host: Host) -> None:
+            facts = run.facts[host.name]
+            other = requirements.of_host(facts)
+            system = self.bundle.system(other.os, other.architecture)
+            if not system or system.manager != other.manager:
+                if not requirements.is_supported(other):
+                    self.problems[host.name] = [f"there are no bundles for {other.name}"]
+                    self._need_mirror.add(host.name)
+                    return
+                self._other_systems[other.name] = other
+                has = ", ".join(bundled_system.name for bundled_system in self.bundle.manifest.systems)
+                self.problems[host.name] = [f"it is for {has}, not {other.name}"]
+                return
+            runs_images = installs and _runs_images(run.cluster, host, facts)
+            images = self.bundle.manifest.images if runs_images else ()
+            program = self._program(system, wanted[host.name], images)
+            answer = ask_one(run, host, program, PrintedValues, timeout=run.options.host_timeout)
+            self._read(host, system, wanted[host.name], answer)
+            self.needs[host.name].runs_images = runs_images
+            run.facts[host.name] = replace(facts, packages=package_removals.read(answer))
+
+        hosts = [host for host in run.alive if installs or wanted[host.name]]
+        if self._indices:
+            run.on_hosts(FACTS_STAGE, hosts, work, told=False)
+        self._verify(member for needs in self.needs.values() for member in _members(needs))
+        if installs:
+            self._provide_runtimes(run)
+
+    def finding(self, result: Problem) -> Problem:
+        """A result of the preflight check, where packages come from the bundle."""
+        if result.id != "package-source":
+            return result
+        [host] = result.hosts
+        if problems := self.problems.get(host):
+            fix = MIRROR if host in self._need_mirror else "make another bundle: mesosctl bundle create"
+            return replace(
+                result,
+                severity=Severity.ERROR,
+                text=f"the bundle does not match this host: {'; '.join(problems)}",
+                fix=fix,
+            )
+        return replace(result, severity=Severity.OK, text="the bundle has all packages", fix="")
+
+    def steps(self, steps: Sequence[Step]) -> list[Step]:
+        """The same steps with the bundle as package source, the upload before them and the images after them."""
+        local_steps = [Step(step.stage, partial(_locally, step)) for step in steps]
+        return [Step(PARTS, self._parts), *local_steps, Step(IMAGES, self._images)]
+
+    def _program(
+        self, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], images: Sequence[BundledImage]
+    ) -> str:
+        names = dict.fromkeys(name for _, item in wanted for name in item.names)
+        look = {
+            "manager": system.manager,
+            "index": self._indices[system.folder].packed,
+            "names": "\n".join(" ".join(item.names) for _, item in wanted),
+            "images": "\n".join(f"{image.name} {image.layers}" for image in images),
+            "form": LAYERS,
+            "source": SOURCE,
+        }
+        return (
+            script("operations/setup/offline.sh", {})
+            + script("operations/setup/offline_look.sh", look)
+            + script("operations/setup/package_removals.sh", {"manager": system.manager, "names": " ".join(names)})
+        )
+
+    def _read(
+        self, host: Host, system: TargetSystem, wanted: Sequence[tuple[str, Packages]], answer: PrintedValues
+    ) -> None:
+        files, unknown = self._indices[system.folder].resolve(answer)
+        lacking = {
+            title: absent for title, item in wanted if (absent := [name for name in item.names if name in unknown])
+        }
+        errors = list(dict.fromkeys([*answer.all("conflict"), *answer.all("error")]))
+        if lacking:
+            self.problems[host.name] = [f"it lacks {' '.join(names)} ({title})" for title, names in lacking.items()]
+        elif errors:
+            self.problems[host.name] = [f"its packages conflict with those on the host: {'; '.join(errors[:3])}"]
+            self._conflicts |= bool(answer.all("conflict"))
+        images = {image.name: image for image in self.bundle.manifest.images}
+        self.needs[host.name] = HostNeeds(
+            system,
+            files,
+            [images[name] for name in answer.all("image")],
+            there=frozenset(answer.all("there")),
+        )
+
+    def _provide_runtimes(self, run: Run) -> None:
+        for host in run.alive:
+            facts = run.facts[host.name]
+            platform = platform_of(host, facts) if runs_bundled(run.cluster, host, facts) else None
+            for runtime in self.bundle.manifest.runtimes if platform else ():
+                if platform and bundled.is_for(platform, runtime.version, runtime.interpreter, runtime.architecture):
+                    self._verify([runtime.file])
+                    with self.bundle.open(runtime.file) as archive:
+                        digest = self.bundle.manifest.files[runtime.file].sha256
+                        bundled.adopt(platform, run.cluster.state_dir / "bundles", archive, digest)
+
+    def _verify(self, members: Iterable[str]) -> None:
+        """Raises RefusedError if a member is damaged. Each is read once."""
+        new = set(members) - self._verified
+        self.bundle.verify(sorted(new))
+        self._verified |= new
+
+    def _unfit(self, problems: Iterable[str]) -> RefusedError:
+        manifest = self.bundle.manifest
+        told = "\n".join(
+            ["the bundle does not match the hosts; nothing was changed:", *(f"  - {it}" for it in problems)]
+        )
+        if self._need_mirror:
+            return RefusedError(told, where=str(self._path), fix=MIRROR)
+        systems = (*manifest.systems, *self._other_systems.values())
+        options = [f" --os {system.os}" for system in systems]
+        options += [" --repo FILE" for system in systems if system.manager == "dnf"]
+        options += [
+            f" --package {name}" for system in systems for name in system.components.get(requirements.EXTRA, ())
+        ]
+        named = "".join(dict.fromkeys(options))
+        hint = ", with --package NAME for each of these packages that is missing or too old" if self._conflicts else ""
+        missing = {system.architecture for system in self._other_systems.values()}
+        missing -= {system.architecture for system in manifest.systems}
+        architecture = "".join(f" --arch {name}" for name in sorted(missing))
+        images = "".join(f" --image {image.name}" for image in manifest.images)
+        return RefusedError(
+            told,
+            where=str(self._path),
+            fix=f"make another one on a machine with internet{hint}:\n"
+            f"    mesosctl bundle create INVENTORY{named}{architecture}{images} -o {self._path.name}",
+        )
+
+    def _parts(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        needs = self.needs.get(host.name)
+        if not needs or not (needs.packages or needs.images):
+            return []
+        members = _members(needs)
+        sums = "".join(f"{self.bundle.manifest.files[member].sha256}  {_name(member)}\n" for member in members)
+        index = self._indices[needs.system.folder].packed if needs.packages else ""
+        state = hashlib.sha256((sums + index).encode()).hexdigest()
+        size = sum(self.bundle.manifest.files[member].size for member in members)
+        what = [plural(len(needs.packages), "package")] if needs.packages else []
+        what += [plural(len(needs.images), "image")] if needs.images else []
+        values = {
+            "manager": needs.system.manager,
+            "source": SOURCE,
+            "archives": f"{UPLOADS}/*.tar",
+            "sums": sums,
+            "index": index,
+            "mark": MARK,
+            "state": state,
+        }
+        return [
+            Delivery(
+                name=f"{' and '.join(what)} of the bundle ({size / 1e6:.0f} MB)",
+                check=f'[ "$(cat {SOURCE}/complete 2>/dev/null)" = {state} ]',
+                apply=script("operations/setup/offline.sh", {}) + script("operations/setup/offline_unpack.sh", values),
+                files=tuple(self._archives([member for member in members if _name(member) not in needs.there])),
+            )
+        ]
+
+    def _archives(self, members: Sequence[str]) -> Iterator[SentFile]:
+        """Members in archives of a moderate size: what has arrived need not be sent again after an interruption."""
+        sizes = {member: self.bundle.manifest.files[member].size for member in members}
+        group: list[str] = []
+        for member in members:
+            group.append(member)
+            size = sum(sizes[member] for member in group)
+            if size >= ARCHIVE_SIZE or member == members[-1]:
+                digests = "".join(self.bundle.manifest.files[member].sha256 for member in group)
+                name = hashlib.sha256(digests.encode()).hexdigest()
+                yield SentFile(f"{UPLOADS}/{name}.tar", size, partial(self.bundle.archive, group))
+                group = []
+
+    def _images(self, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+        needs = self.needs.get(host.name)
+        if not needs:
+            return []
+        resources: list[Resource] = []
+        client = quote(facts.docker_engine.client or "docker")
+        for image in self.bundle.manifest.images if needs.runs_images else ():
+            inspect = f"{client} image inspect --format {quote(LAYERS)} {quote(image.name)}"
+            file = f"{SOURCE}/{_name(image.file)}"
+            resources.append(
+                Command(
+                    name=f"image {image.name}",
+                    check=f'[ "$({inspect} 2>/dev/null)" = {quote(image.layers)} ]',
+                    apply=f"{client} load --quiet --input {file}",
+                )
+            )
+            if cluster.tasks.image_retention:
+                resources.append(_never_pruned(client, image.name))
+        tidy = f"rm -rf {SOURCE} {UPLOADS}/*.tar"
+        return [*resources, Command(name="cleanup of uploaded files", check=f"[ ! -d {SOURCE} ]", apply=tidy)]
+
+
+def _never_pruned(client: str, image: str) -> Command:
+    """An agent may have pulled an image before it came in a bundle. It keeps those that have a tag from elsewhere."""
+    tag = f"mesosctl-bundle:{hashlib.sha256(image.encode()).hexdigest()[:12]}"
+    inspect = f"{client} image inspect --format '{{{{.Id}}}}'"
+    return Command(
+        name=f"image {image} is never pruned",
+        check=f'_id=$({inspect} {tag} 2>/dev/null) && [ "$_id" = "$({inspect} {quote(image)})" ]',
+        apply=f"{client} tag {quote(image)} {tag}",
+    )
+
+
+class _Index:
+    """The index of a system's packages."""
+
+    def __init__(self, bundle: OfflineBundle, system: TargetSystem) -> None:
+        with bundle.open(f"{system.folder}/{system.index}") as content:
+            self._text = content.read()
+        self._system, self._members = system, bundle.manifest.files
+
+    @cached_property
+    def packed(self) -> str:
+        """As `package_source` of offline.sh takes it."""
+        return base64.b64encode(gzip.compress(self._text, mtime=0)).decode()
+
+    def resolve(self, answer: PrintedValues) -> tuple[list[str], set[str]]:
+        """The files that a host's package manager would install, and the packages that it lacks and cannot find."""
+        if self._system.manager == "dnf":
+            table = "\n".join(answer.all("table"))
+            rpms = {rpm.file for rpm in dnf.transaction(table)}  # also those that would be removed
+            files = sorted(file for file in rpms if f"{self._system.folder}/{file}" in self._members)
+            return files, set(answer.all("unknown"))
+        missing = {name for names in answer.all("missing") for name in names.split()}
+        files = [file for name in dict.fromkeys(answer.all("package")) for file in self._debs.get(name, ())]
+        return files, missing - self._debs.keys()
+
+    @cached_property
+    def _debs(self) -> dict[str, list[str]]:
+        """The files of each package, by `NAME` and by `NAME=VERSION`."""
+        debs: dict[str, list[str]] = {}
+        entry = r"^Package: (\S+)\nVersion: (\S+)$.*?^Filename: \./(\S+)$"
+        for name, version, file in re.findall(entry, self._text.decode(), re.MULTILINE | re.DOTALL):
+            debs.setdefault(name, []).append(file)
+            debs[f"{name}={version}"] = [file]
+        return debs
+
+
+def _locally(step: Step, cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The resources of a step, its packages from the bundle."""
+    resources = (item for item in step.resources(cluster, host, facts) if not _adds_repository(item))
+    return [replace(item, local_source=SOURCE) if isinstance(item, Packages) else item for item in resources]
+
+
+def _adds_repository(item: Resource) -> bool:
+    """Whether a resource gives the host a repository or fetches its key. The host could reach neither."""
+    if isinstance(item, File):
+        return item.path.startswith(("/etc/apt/sources.list.d/", "/etc/yum.repos.d/"))
+    return isinstance(item, Command) and apt_key.FOLDER in item.check
+
+
+def _wanted(steps: Sequence[Step], cluster: Cluster, host: Host, facts: Facts) -> list[tuple[str, Packages]]:
+    """The packages that a host must have after these steps, each with the title of what needs it."""
+    requested: list[tuple[str, Packages]] = []
+    for step in steps:
+        if step.stage.components:
+            requested += requirements.titled(cluster, host, facts, step.stage.components)
+        else:
+            resources = step.resources(cluster, host, facts)
+            requested += [(step.stage.title, item) for item in resources if isinstance(item, Packages)]
+    return requested
+
+
+def _members(needs: HostNeeds) -> list[str]:
+    """The parts of a bundle that a host needs."""
+    return [*(f"{needs.system.folder}/{file}" for file in needs.packages), *(image.file for image in needs.images)]
+
+
+def _runs_images(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Whether a host has a Docker engine for apps, or will have one."""
+    return host.has(Role.AGENT) and (docker_source(cluster, facts) != "none" or bool(facts.docker_engine.path))
+
+
+def _name(member: str) -> str:
+    """The name of a part on hosts."""
+    return member.rpartition("/")[2]

@@ -1,0 +1,81 @@
+"""Finds packages that an installation would remove from hosts or upgrade, before a run changes anything.
+
+The hosts' package managers report them from their present package lists (`package_removals.sh`). For a package that no
+list has yet, nothing can be foreseen. The installation itself removes only what was foreseen and accepted
+(`Packages.may_remove`).
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Sequence
+from dataclasses import replace
+
+from mesosctl import tasks
+from mesosctl.engine.failure_causes import lost
+from mesosctl.engine.host_program import Execute
+from mesosctl.engine.run import Run
+from mesosctl.engine.scripts import TELL, script
+from mesosctl.facts import Facts, PackageFacts
+from mesosctl.facts.answer import PrintedValues
+from mesosctl.facts.extras import Extra
+from mesosctl.model import Cluster, Host
+from mesosctl.resources.program import assemble
+from mesosctl.resources.types import Packages, Resource
+
+SOFTWARE = tasks.stage("packages")
+"""The stage that installs packages."""
+
+
+def with_packages(cluster: Cluster, host: Host, facts: Facts, execute: Execute, stage: tasks.Stage = SOFTWARE) -> Facts:
+    """Return the facts of a host with `Extra.PACKAGES`. Raises TransportError."""
+    return replace(facts, packages=foresee(host, tasks.resources_of(stage, cluster, host, facts), execute))
+
+
+def announce(run: Run) -> None:
+    """Note in the report of a dry run which other packages will be upgraded, and what cannot be foreseen."""
+    for host in run.alive:
+        if not Extra.PACKAGES.is_in(run.facts[host.name]):
+            continue
+        packages, notes = run.facts[host.name].packages, run.report.hosts[host.name].notes
+        if packages.upgraded:
+            notes.append(f"the installation will also upgrade {', '.join(packages.upgraded)}")
+        if packages.unforeseen:
+            notes.append(
+                f"whether {', '.join(packages.unforeseen)} would replace or upgrade other packages is unknown until "
+                "the package lists are downloaded; bootstrap removes none"
+            )
+
+
+def foresee(host: Host, wanted: Sequence[Resource], execute: Execute) -> PackageFacts:
+    """Ask a host about the packages among some resources. Raises MesosctlError."""
+    packages = [item for item in wanted if isinstance(item, Packages)]
+    if not packages:
+        return PackageFacts()
+    names = dict.fromkeys(name for item in packages for name in item.names)
+    nonce = secrets.token_hex(8)
+    answer = PrintedValues(nonce)
+    body = script("operations/setup/package_removals.sh", {"manager": packages[0].manager, "names": " ".join(names)})
+    execute(assemble([TELL, body], nonce=nonce, write=False), answer.line)
+    if not answer.complete:
+        raise lost(host.name)
+    return read(answer)
+
+
+def read(answer: PrintedValues) -> PackageFacts:
+    """Read the answer of `package_removals.sh`."""
+    return PackageFacts(
+        removed=tuple(answer.first("removed").split()),
+        removed_for=tuple(answer.first("removed_for").split()),
+        upgraded=tuple(answer.first("upgraded").split()),
+        unforeseen=tuple(answer.first("unforeseen").split()),
+    )
+
+
+def permitted(resources: Sequence[Resource], facts: Facts) -> list[Resource]:
+    """The same resources, allowed to remove the foreseen packages: a run that passed the safety checks has accepted
+    them."""
+    removed = facts.packages.removed if Extra.PACKAGES.is_in(facts) else ()
+    if not removed:
+        return list(resources)
+    return [replace(item, may_remove=removed) if isinstance(item, Packages) else item for item in resources]

@@ -1,0 +1,94 @@
+"""Runs the preflight checks: for `mesosctl check`, and before an interactive `bootstrap` sets up new hosts."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+
+from mesosctl.facts import Facts
+from mesosctl.facts.extras import Extra
+from mesosctl.inspection import proxy_trial
+from mesosctl.inspection.check import CHECKS, SAFETY, check_of, proxy
+from mesosctl.inspection.check.all_checks import findings
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.operations.setup import package_removals
+from mesosctl.operations.workflow import steps_for
+from mesosctl.problems import Problem, Severity, merged
+from mesosctl.support.text import plural
+from mesosctl.tasks.identity import servers
+
+LEFT_TO_THE_RUN = (SAFETY, "lock", "proxy-override")
+"""`bootstrap` looks after these itself. The lock that the check would find is its own."""
+INSTALLED_BY_BOOTSTRAP = ("tools", "python", "selinux")
+"""Their warnings announce what `bootstrap` is about to do, and its plan lists that."""
+
+
+@dataclass(frozen=True, slots=True)
+class Preflight:
+    results: Sequence[Problem]
+    facts: Mapping[str, Facts]
+
+
+def check_hosts(context: Context) -> Preflight:
+    """Check the selected hosts, and change nothing. Raises KeyboardInterrupt."""
+    source = context.source
+    with context.run() as run:
+        run.gather(deep=True)
+        proxy.gather(run)
+        unchecked = run.facts_of([host for host in servers(context.cluster) if host.name not in run.report.hosts])
+        if source:
+            source.survey(run, steps_for(context.limit))
+        else:
+            run.gather_extra(Extra.PACKAGES, package_removals.with_packages)
+    results = findings(context.cluster, run.facts, run.report.failures, unchecked)
+    return Preflight([source.finding(result) for result in results] if source else results, run.facts)
+
+
+def new_hosts_are_fit(context: Context) -> None:
+    """The hosts that have no services yet must pass, unless the operator accepts a check's id.
+
+    Installed hosts are not judged, because `bootstrap` is also the cure for many of their errors, such as an expired
+    certificate.
+    """
+    new_hosts = _new_hosts(context)
+    if not new_hosts:
+        return
+    _try_proxy_login(context)
+    results = merged(
+        result
+        for result in check_hosts(context).results
+        if all(name in new_hosts for name in result.hosts) and check_of(result) not in LEFT_TO_THE_RUN
+    )
+    results.sort(key=lambda result: CHECKS.index(result.id))
+    for warning in results:
+        if warning.severity is Severity.WARNING and warning.id not in INSTALLED_BY_BOOTSTRAP:
+            advice = f"\n  → {warning.fix}" if warning.fix else ""
+            context.events.warn(f"warning: {warning.where or 'the cluster'}: {warning.text} [{warning.id}]{advice}")
+    can_continue = bool(context.facts)  # --accept cannot supply a login
+    errors = [replace(result, may_be_accepted=can_continue) for result in results if result.severity is Severity.ERROR]
+    refuse(errors, context.accepted)
+    verdict = "failed, and were accepted" if errors else "passed"
+    context.events.say(f"Preflight checks of {plural(len(new_hosts), 'new host')} {verdict}.")
+
+
+def _try_proxy_login(context: Context) -> None:
+    """From one host, before all of them try their package sources: that many wrong passwords would lock the account."""
+    reached = [host for host in context.limit.hosts if host.name in context.facts]
+    if not (reached and context.cluster.proxy.configured):
+        return
+    with context.on(reached[0]).run() as run:
+        trials = proxy_trial.gather(run)
+    for name, of_host in trials.items():
+        if trial := proxy_trial.refused(of_host):
+            refusal = Problem(id="proxy-login", hosts=(name,), text=trial.message, fix=trial.fix, may_be_accepted=True)
+            refuse([refusal], context.accepted)
+
+
+def _new_hosts(context: Context) -> list[str]:
+    """A host that does not answer counts as new only if the whole cluster is: a running one works without it."""
+    selected = [host.name for host in context.limit.hosts]
+    installed = {name for name, facts in context.facts.items() if facts.enabled}
+    if not installed:
+        return selected
+    return [name for name in selected if name in context.facts and name not in installed]

@@ -1,0 +1,253 @@
+"""`proxy set` and `proxy unset`, and what `bootstrap` says about the proxy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+from typing import TypeVar
+
+from mesosctl.engine.step import Step
+from mesosctl.errors import UsageError
+from mesosctl.facts.proxy import ProxyOverride, ProxyTrial, TrialResult
+from mesosctl.inspection import proxy_overrides, proxy_present, proxy_trial
+from mesosctl.inventory import edit
+from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role
+from mesosctl.model.cluster_cache import once_per_cluster
+from mesosctl.model.report import Report, Status
+from mesosctl.operations.base import Outcome, Plan, StepsOperation
+from mesosctl.operations.context import Context
+from mesosctl.operations.refusals import refuse
+from mesosctl.problems import Problem
+from mesosctl.settings.formats import PROXY_ADDRESS
+from mesosctl.settings.kinds import Wrong
+from mesosctl.support.text import host_list
+from mesosctl.tasks import Effect, Stage
+from mesosctl.tasks.proxy import agent, services, tools
+from mesosctl.tasks.proxy_url import login
+
+STEPS = (
+    Step(Stage("proxy", "Proxy settings", ("proxy",)), tools.resources),
+    Step(Stage("proxy-agents", "The agents", (), canary=True), services.agent),
+    Step(Stage("proxy-ingress", "The ingress", ()), services.ingress),
+    Step(Stage("proxy-alerts", "Alertmanager", (), canary=True), services.alertmanager),
+)
+"""The settings of every tool with the restart of Docker, and then our own services that use the proxy."""
+REFUSED_LOGIN, UNREACHABLE = "proxy-login", "proxy-unreachable"
+
+Finding = TypeVar("Finding", ProxyTrial, ProxyOverride)
+
+
+class SetProxy(StepsOperation):
+    """Tries the new settings before it writes them: a wrong password would cut every tool off."""
+
+    def __init__(self, url: str | None = None) -> None:
+        """A `url` takes the place of the inventory's. Raises UsageError."""
+        super().__init__(action="proxy set", steps=STEPS, question="Write these proxy settings?")
+        self._url = _address(url) if url else None
+
+    def plan(self, context: Context) -> Plan:
+        text = self._inventory(context)
+        if text is None:
+            return super().plan(context)
+        context.events.say(f"{context.cluster.path.name} will get the proxy {self._url}")
+        plan = super().plan(_selected(context, context.with_inventory(text)))
+        return replace(plan, changes_this_machine=True)
+
+    def check(self, plan: Plan, context: Context) -> None:
+        review(plan.changes[0].context, command=self.action, always_tries=True, overrides=True)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        text = self._inventory(context)
+        edited = context if text is None else _selected(context, context.write_inventory(text))
+        outcome = super().apply(plan, edited)
+        name_outdated_apps(edited)
+        return outcome
+
+    def _inventory(self, context: Context) -> bytes | None:
+        """Its new text; None if it stays as it is."""
+        path = context.cluster.path
+        text = edit.with_proxy(path, self._url) if self._url else None
+        return text if text and text != edit.read(path) else None
+
+
+def _address(url: str) -> ProxyUrl:
+    try:
+        address = PROXY_ADDRESS.parse(url)
+    except Wrong as wrong:
+        fix = f"give {wrong.expected or PROXY_ADDRESS.expected}"
+        raise UsageError(wrong.message or "this is not a proxy's URL", fix=fix) from None
+    if address.username:
+        fix = "set proxy.username and proxy.password (env:NAME or file:PATH) in the inventory"
+        raise UsageError("other users of this machine could read a login on the command line", fix=fix)
+    return address.url
+
+
+def _selected(context: Context, edited: Context) -> Context:
+    """The edited cluster with the hosts that --limit has selected."""
+    return edited.on(*(edited.cluster.host(host.name) for host in context.limit.hosts))
+
+
+class UnsetProxy(StepsOperation):
+    """Applies the inventory as if it had no proxy."""
+
+    def __init__(self) -> None:
+        steps = [_unsetting(step) for step in STEPS]
+        super().__init__(action="proxy unset", steps=steps, question="Restore the previous proxy settings?")
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        outcome = super().apply(plan, context)
+        name_outdated_apps(context)
+        if context.cluster.proxy.configured:
+            context.events.warn(
+                f"warning: {context.cluster.path.name} still declares the proxy\n"
+                "  → remove `proxy` from it, or the next bootstrap sets it again"
+            )
+        return outcome
+
+
+def _unsetting(step: Step) -> Step:
+    # The run keeps the declared cluster, so that diffs still mask its password.
+    return Step(
+        step.stage, lambda cluster, host, facts: step.resources(_without_proxy(cluster), host, facts), Effect.REMOVE
+    )
+
+
+@once_per_cluster
+def _without_proxy(cluster: Cluster) -> Cluster:
+    return replace(cluster, proxy=Proxy(tools=cluster.proxy.tools, users=cluster.proxy.users))
+
+
+def review(context: Context, *, command: str, overrides: bool, always_tries: bool = False) -> None:
+    """Try a proxy that replaces another, and warn about what concerns this run. Raises RefusedError.
+
+    With `always_tries` a first or unchanged proxy is tried too. With `overrides` the hosts are searched for settings
+    that take precedence.
+    """
+    declared = context.cluster.proxy
+    if not declared.configured:
+        return
+    reached = [host for host in context.limit.hosts if host.name in context.facts]
+    written = [host for host in reached if proxy_present.is_written(context.facts[host.name])]
+    present = Proxy()
+    if written:
+        with context.on(written[0]).run() as run:
+            present = proxy_present.gather(run, written[0])
+    is_new = _access(present) != _access(declared)
+    replaces = is_new and present.configured
+    if replaces or always_tries:
+        with context.on(*reached).run() as run:
+            trials = proxy_trial.gather(run)
+        problems = list(_unusable(trials))
+        is_dead = any(problem.id == UNREACHABLE for problem in problems)
+        if is_dead and not (replaces and _works(context.on(*written), present)):  # nothing would get worse
+            problems = [problem for problem in problems if problem.id != UNREACHABLE]
+        refuse(problems, context.accepted, command=command)
+        for hosts, trial in grouped(trials):
+            if trial.result is not TrialResult.ACCEPTED:
+                _warn(context, hosts, trial)
+    for warning in _warnings(context, reached, is_new=is_new):
+        context.events.warn(f"warning: {warning}")
+    if overrides:
+        _warn_of_overrides(context)
+
+
+def _access(proxy: Proxy) -> tuple[str, ...]:
+    """The addresses and the login, for a comparison. Docker's file has no address for ftp."""
+    return str(proxy.http).lower(), str(proxy.https).lower(), login(proxy)
+
+
+def _unusable(trials: Mapping[str, Sequence[ProxyTrial]]) -> Iterator[Problem]:
+    """The proxies that refuse the login, or that no host reaches."""
+    silent = (TrialResult.UNREACHABLE, TrialResult.UNTRIED)
+    answering = {trial.proxy for of_host in trials.values() for trial in of_host if trial.result not in silent}
+    for hosts, trial in grouped(trials):
+        if trial.result is TrialResult.REFUSED:
+            yield Problem(REFUSED_LOGIN, hosts, trial.message, trial.fix, may_be_accepted=True)
+        elif trial.result is TrialResult.UNREACHABLE and trial.proxy not in answering:
+            text = f"{trial.message}; the present proxy works"
+            yield Problem(UNREACHABLE, hosts, text, trial.fix, may_be_accepted=True)
+
+
+def _works(context: Context, proxy: Proxy) -> bool:
+    """Whether any host can use any of the addresses."""
+    with context.run() as run:
+        trials = proxy_trial.gather(run, proxy=proxy)
+    return any(not proxy_trial.has_failed([trial]) for of_host in trials.values() for trial in of_host)
+
+
+def _warnings(context: Context, hosts: Sequence[Host], *, is_new: bool) -> Iterator[str]:
+    """Likely mistakes, and advice about what this run introduces. `check` has the advice at any time."""
+    yield from tools.warnings(context.cluster)
+    if is_new:
+        yield from tools.login_notes(context.cluster)
+    engines = [context.facts[host.name].docker_engine for host in hosts if host.has(Role.AGENT)]
+    for mirror, note in tools.mirror_notes(context.cluster).items():
+        if engines and (is_new or not any(mirror.rstrip("/") in (engine.settings or "") for engine in engines)):
+            yield note
+
+
+def _warn_of_overrides(context: Context) -> None:
+    with context.run() as run:
+        run.gather()
+        by_host = proxy_overrides.gather(run)
+    for hosts, override in grouped(by_host):
+        if override.tool != "maven":  # the run itself repairs that
+            _warn(context, hosts, override)
+
+
+def name_outdated_apps(context: Context) -> None:
+    """After an operation that has changed the proxy of new tasks, say which apps still have the previous one."""
+    reports = context.ledger.reports
+    if any(report.interrupted for report in reports):
+        return
+    changed = {
+        name
+        for report in reports
+        for name, host in report.hosts.items()
+        for stage in host.stages
+        for result in stage.results
+        if result.status is Status.CHANGED and result.resource in agent.RESOURCE_IDS and not host.failure
+    }
+    installed = {name for name, facts in context.facts.items() if agent.SERVICE in facts.enabled}
+    agents = [context.cluster.host(name) for name in sorted(changed & installed)]
+    if not agents:
+        return
+    from mesosctl.inspection import proxy_processes  # most runs need no client of Marathon
+
+    with context.on(*agents).run() as run:
+        running = proxy_processes.gather(run, with_tasks=True)
+    with context.apis() as apis:
+        apps = proxy_processes.outdated_apps(running.values(), apis)
+    if apps:
+        context.events.warn(f"warning: {proxy_processes.restart_advice(apps)}")
+
+
+def explain_failures(context: Context, report: Report) -> None:
+    """If downloads failed because the proxy refuses the login, say so in the report. Package managers only print a
+    status, which could be the mirror's as well."""
+    proxy = context.cluster.proxy
+    failures = {
+        name: failure for name, failure in report.failures.items() if failure.cause in proxy_trial.DOWNLOAD_FAILURES
+    }
+    if not (failures and proxy.configured and proxy.tools.packages) or report.interrupted:
+        return
+    with context.on(context.cluster.host(next(iter(failures)))).run() as run:
+        trials = [trial for of_host in proxy_trial.gather(run).values() for trial in of_host]
+    if trial := proxy_trial.refused(trials):
+        for name, failure in failures.items():
+            report.hosts[name].failure = replace(failure, message=f"{trial.message}\n{failure.message}", fix=trial.fix)
+
+
+def grouped(by_host: Mapping[str, Sequence[Finding]]) -> Iterator[tuple[tuple[str, ...], Finding]]:
+    """Each distinct finding after the list of its hosts."""
+    hosts: dict[Finding, list[str]] = {}
+    for name, findings in by_host.items():
+        for finding in findings:
+            hosts.setdefault(finding, []).append(name)
+    return ((tuple(names), finding) for finding, names in hosts.items())
+
+
+def _warn(context: Context, hosts: Sequence[str], finding: ProxyTrial | ProxyOverride) -> None:
+    context.events.warn(
+        f"warning: {host_list(hosts, 60)}: {finding.message}" + (f"\n  → {finding.fix}" if finding.fix else "")
+    )

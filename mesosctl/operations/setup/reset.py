@@ -1,0 +1,270 @@
+"""`reset`: undoes everything that mesosctl changed on the hosts.
+
+A workflow with `Mode(revert=True)` goes through its steps backwards: agents end their tasks, the services stop, their
+data is deleted if that was requested, and the components are undone, the operator's way to log in last. Finally
+mesosctl's own notes on the host are deleted, once they are empty.
+
+The components undo what the inventory declares now. What a host still has from former roles and settings is known from
+the notes on it: see `_earlier`.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from mesosctl import tasks
+from mesosctl.clients.trash import Holdings
+from mesosctl.engine.limit import Limit
+from mesosctl.engine.step import Step
+from mesosctl.errors import RefusedError, UsageError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.report import Report
+from mesosctl.operations import refusals, workflow
+from mesosctl.operations.access.keys import locked_out
+from mesosctl.operations.base import Impact, Operation, Outcome, Plan, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts.workloads_at_risk import at_stake
+from mesosctl.problems import Problem
+from mesosctl.resources.program import STATE_DIR, Mode, entry_words
+from mesosctl.resources.types import Block, Command, Directory, Packages, Resource, ServiceRemoved
+from mesosctl.support.text import host_list
+from mesosctl.tasks import Stage, identity
+from mesosctl.tasks.component import Component
+from mesosctl.tasks.components import COMPONENTS
+from mesosctl.tasks.record import cache, revision
+from mesosctl.tasks.status import majority
+from mesosctl.tasks.tools import KEPT
+
+TASKS = Stage("tasks", "Tasks of the agents", ())
+FORMER = Stage("former", "Services of removed roles", ())
+EARLIER = Stage("earlier", "Files of removed roles and settings", ())
+RELEASES = Stage("releases", "Releases of Mesos", ())
+DATA = Stage("data", "Data and logs", ())
+NOTES = Stage("notes", "mesosctl's records on the host", ())
+
+KEY_KEPT = "the operator's key was kept, because there is no other way to log in"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ResetPlan(Plan):
+    keep_access: frozenset[str]
+    """The hosts where the operator's key stays."""
+    holdings: Sequence[Holdings] = ()
+    """The tasks that will end, and the volumes."""
+
+
+@dataclass(kw_only=True)
+class Reset(Operation[ResetPlan, Outcome]):
+    data: bool
+    action = "reset"
+    works_without_vault = True
+
+    def plan(self, context: Context) -> ResetPlan:
+        refuse(context.cluster, context.limit)
+        kept = locked_out(context)
+        also = ", and delete the data" if self.data else ""
+        question = f"To undo all this{also}, type the name of the cluster"
+        plan = planned(context, steps(context.limit, data=self.data, keep_access=kept), question, revert=True)
+        holdings = at_stake(context) if context.limit.stages is None else ()
+        return ResetPlan(**replace(plan, answer=context.cluster.name).fields(), keep_access=kept, holdings=holdings)
+
+    def check(self, plan: ResetPlan, context: Context) -> None:
+        if self.data:
+            refusals.refuse(_orphaned_tasks(context), context.accepted, command="reset --data")
+
+    def preview(self, plan: ResetPlan, context: Context) -> ResetPlan:
+        plan = super().preview(plan, context)
+        if plan.report:
+            _note_kept_keys(plan.report, plan.keep_access)
+        return plan
+
+    def impact(self, plan: ResetPlan, context: Context) -> Impact:
+        hosts = context.limit.hosts
+        if context.limit.stages is not None or any(host.is_server for host in hosts):
+            return Impact(is_watched=False)
+        ending = {task.app for agent in plan.holdings for task in agent.tasks}
+        return Impact(leaving=[host.name for host in hosts], interrupted=ending)
+
+    def apply(self, plan: ResetPlan, context: Context) -> Outcome:
+        report = context.execute(plan.steps[::-1], Mode(write=True, revert=True, diff=context.diff), final=True)
+        _note_kept_keys(report, plan.keep_access)
+        if context.is_whole and context.limit.stages is None and not report.failed:
+            cache.forget(context.cluster)
+        return Outcome(report=report)
+
+
+def _orphaned_tasks(context: Context) -> list[Problem]:
+    """The data of all ZooKeeper servers are the whole cluster's, also that of the hosts which --limit leaves out."""
+    cluster, selected = context.cluster, {host.name for host in context.limit.hosts}
+    servers = [host.name for host in cluster.with_role(Role.ZOOKEEPER)]
+    agents = [host for host in cluster.with_role(Role.AGENT) if host.name not in selected]
+    if not (servers and agents and selected.issuperset(servers)):
+        return []
+    with context.on(*agents).run() as run:
+        run.gather()
+    in_use = [
+        host.name
+        for host in agents
+        if (facts := run.facts.get(host.name)) and (facts.mesos.tasks or facts.mesos.volumes)
+    ]
+    if not in_use:
+        return []
+    what = f"this would delete all apps, although their tasks or volumes on {host_list(in_use, 60)} would stay"
+    fix = "reset the whole cluster, or move the server to another host: mesosctl replace HOST NEW=ADDRESS"
+    return [Problem("last-server", tuple(servers), what, fix, may_be_accepted=True)]
+
+
+def _note_kept_keys(report: Report, hosts: frozenset[str]) -> None:
+    for name in hosts - report.failures.keys():
+        report.hosts[name].notes.append(KEY_KEPT)
+
+
+def steps(limit: Limit, *, data: bool, keep_access: frozenset[str]) -> list[Step]:
+    """The steps of a reset, in the order of a bootstrap.
+
+    `keep_access` names the hosts where the operator's key stays, because there is no other way in. Raises UsageError
+    for data of hosts whose services may still run.
+    """
+    if data and limit.stages is not None:
+        raise UsageError("--data cannot be combined with stages", fix="leave the stages out of --limit")
+    reverted = [_sparing(step, keep_access) for step in workflow.steps_for(limit)]
+    if data:
+        reverted.insert([step.stage.name for step in reverted].index("zookeeper"), Step(DATA, _data))
+    if limit.stages is None:
+        reverted.insert([step.stage.name for step in reverted].index("packages"), Step(EARLIER, _earlier))
+        reverted = [
+            Step(NOTES, _notes),
+            Step(RELEASES, _releases),
+            *reverted,
+            Step(FORMER, _former),
+            Step(TASKS, _tasks),
+        ]
+    return reverted
+
+
+def refuse(cluster: Cluster, limit: Limit) -> None:
+    """Raise RefusedError if removing some ZooKeeper servers would leave the others without a quorum."""
+    members = cluster.with_role(Role.ZOOKEEPER)
+    staying = [host.name for host in members if host not in limit.hosts]
+    if (limit.stages is None or "zookeeper" in limit.stages) and staying:
+        needed = majority(len(members))
+        if len(staying) < needed:
+            raise RefusedError(
+                f"{', '.join(staying)} would be left without a quorum: {needed} of {len(members)} servers are needed",
+                fix="reset the whole cluster, or remove the servers from the inventory one at a time",
+            )
+
+
+def _sparing(step: Step, keep_access: frozenset[str]) -> Step:
+    def resources(cluster: Cluster, host: Host, facts: Facts) -> Sequence[Resource]:
+        declared = step.resources(cluster, host, facts)
+        return [item for item in declared if not _way_in(item)] if host.name in keep_access else declared
+
+    return Step(step.stage, resources)
+
+
+def _way_in(resource: Resource) -> bool:
+    return isinstance(resource, Block) and resource.name == "operator"
+
+
+class DataFolder(NamedTuple):
+    """A folder of data or logs."""
+
+    entries: tuple[str, ...] = ()
+    """What the services that have it in the inventory write."""
+    in_use: tuple[str, ...] = ()
+    """What the services write that mesosctl has installed with it."""
+
+
+def _data(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    return [_emptied(path, folder) for path, folder in _folders(cluster, host, facts).items()]
+
+
+def _folders(cluster: Cluster, host: Host, facts: Facts) -> dict[str, DataFolder]:
+    """The folders of all components, in the present configuration and in the inventory."""
+    folders: dict[str, DataFolder] = {}
+
+    def add(paths: Sequence[str], entries: tuple[str, ...], *, is_in_use: bool) -> None:
+        for path in paths:
+            known = folders.get(path, DataFolder())
+            in_use = known.in_use + entries if is_in_use else known.in_use
+            folders[path] = DataFolder(tuple(dict.fromkeys(known.entries + entries)), tuple(dict.fromkeys(in_use)))
+
+    for component in COMPONENTS:
+        installed = component.service in facts.mesos.installed
+        declared, present = component.folders(cluster, host), component.folders_in_use(facts)
+        add(declared.data, component.entries.data, is_in_use=False)
+        add(present.data, component.entries.data, is_in_use=installed)
+        add((*present.logs, *declared.logs), component.entries.logs, is_in_use=installed)
+    return folders
+
+
+def _emptied(path: str, folder: DataFolder) -> Command:
+    """What our services wrote into a folder; the folder itself belongs to its component. If it is not on record, that
+    is certain only for the services that use it."""
+    quoted, entries, in_use = (shlex.quote(text) for text in (path, *map(entry_words, folder)))
+    select = f"if is_ours {quoted}; then entries={entries}; else entries={in_use}; fi\n"
+    return Command(
+        name=f"the cluster's files in {path}",
+        check=f'{select}has_own_entries {quoted} "$entries"',
+        apply="false",
+        revert=f'{select}own_entries {quoted} "$entries" delete_entry',
+    )
+
+
+def _tasks(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    return [item for component in _installed(facts) for item in component.before_reset(facts)]
+
+
+def _installed(facts: Facts) -> list[Component]:
+    """The components that mesosctl has installed on a host, whatever its roles are now."""
+    return [component for component in COMPONENTS if component.service in facts.mesos.installed]
+
+
+def _former(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The services of former roles. They stop before those of present roles, which they may need."""
+    gone = (component for component in _installed(facts) if not host.has(component.role))
+    return [ServiceRemoved(name=component.service, manager=facts.init) for component in gone]
+
+
+def _earlier(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """Packages, releases, folders and files from where the inventory had the components before."""
+    present = [
+        item
+        for name in ("packages", "configure")
+        for item in tasks.resources_of(tasks.stage(name), cluster, host, facts)
+    ]
+    named = {name for item in present if isinstance(item, Packages) for name in item.names}
+    packages = tuple(name for name in facts.mesos.packages if name not in named and name not in KEPT)
+    resources: list[Resource] = [Packages(names=packages, manager=facts.package_manager)] if packages else []
+    resources.append(ServiceRemoved(name="docker", manager=facts.init))
+    resources += [
+        Directory(path=path, entries=folder.entries) for path, folder in _folders(cluster, host, facts).items()
+    ]
+    for component in COMPONENTS:
+        resources += component.leftovers(cluster, host, facts)
+    known = {item.id for item in present if not isinstance(item, Command) or item.revert}
+    return list({item.id: item for item in resources if item.id not in known}.values())
+
+
+def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    return [item for component in COMPONENTS for item in component.after_reset()]
+
+
+def _notes(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
+    """The folder with the notes, which is deleted once everything is undone. Users are never removed, so notes on them
+    do not count."""
+    return [
+        Command(
+            name=f"folder {STATE_DIR}",
+            check=f"[ -d {STATE_DIR} ] && ! grep -qsv '^user ' {STATE_DIR}/manifest",
+            apply="false",
+            revert=f"rm -rf {STATE_DIR}",
+        ),
+        identity.removed(),
+        *revision.removed(),
+    ]

@@ -1,0 +1,41 @@
+"""`start-cluster`."""
+
+from __future__ import annotations
+
+from mesosctl import tasks
+from mesosctl.model.report import HostFailure
+from mesosctl.operations.base import Operation, Outcome, Plan, planned
+from mesosctl.operations.context import Context
+from mesosctl.operations.preconditions import no_disaster
+from mesosctl.operations.setup.services import not_installed, start_steps
+from mesosctl.resources.program import APPLY
+
+
+class StartCluster(Operation[Plan, Outcome]):
+    """Starts what is installed. Hosts fail for the rest only at the end, so that it holds up no other service."""
+
+    action = "start-cluster"
+
+    def plan(self, context: Context) -> Plan:
+        return planned(context, start_steps(), "")
+
+    def check(self, plan: Plan, context: Context) -> None:
+        if context.is_whole:
+            no_disaster(context)
+
+    def apply(self, plan: Plan, context: Context) -> Outcome:
+        report = context.execute(plan.steps, APPLY, final=True)
+        for host in context.limit.hosts:
+            if report.interrupted or report.hosts[host.name].failure:
+                continue
+            facts = context.facts[host.name]
+            declared = [
+                item for step in plan.steps for item in tasks.resources_of(step.stage, context.cluster, host, facts)
+            ]
+            if names := not_installed(declared, facts):
+                report.hosts[host.name].failure = HostFailure(
+                    cause="not-installed",
+                    message=f"{', '.join(names)} {'was' if len(names) == 1 else 'were'} not started",
+                    fix="start-cluster installs nothing: run `mesosctl bootstrap` first",
+                )
+        return Outcome(report=report)

@@ -1,0 +1,1 @@
+"""The data in persistent volumes: export, import, moves between hosts, and the trash."""

@@ -1,0 +1,193 @@
+"""Reads and fills persistent volumes as tar streams, over SSH and with the host's GNU tar.
+
+Root reads files that a task controls, and writes files that anybody may have made. GNU tar is built for both: it opens
+each name relative to its directory without following links, refuses names with `..`, and creates links that lead
+outside only after everything else. It always unpacks into a new directory that no other account can reach.
+"""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Generator, Iterable, Iterator
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
+from dataclasses import dataclass
+
+from mesosctl.clients.trash import Inbox, StoredVolume
+from mesosctl.clients.volumes import NotFoundOnAgent, Volume
+from mesosctl.engine.command import PATH
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster
+from mesosctl.model.distribution import Capability
+from mesosctl.operations.context import Context
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import printable
+from mesosctl.transport import Completed, Connection
+
+AWAIT_SECONDS = 120
+"""How long an agent may take to create a volume, or to remove the container that used it."""
+FILES_CHANGED = 1
+"""The exit status of GNU tar if files changed while it read them."""
+NO_TAR, NO_ROOM = 90, 91
+"""Exit statuses of the scripts."""
+DISARMED = "disarmed:"
+ATTRIBUTES = "--xattrs --xattrs-include='user.*' --xattrs-include='system.posix_acl_*'"
+CAPABILITIES = "--xattrs-include=security.capability"
+
+PRELUDE = f"""\
+export PATH={PATH} LC_ALL=C
+unset TAR_OPTIONS POSIXLY_CORRECT
+tar --version 2>/dev/null | grep -q GNU || exit {NO_TAR}
+"""
+# A volume that is a whole disk holds the agent's trash.
+PACK = f"""\
+cd {{path}} || exit 2
+exec tar --create --file=- --format=posix --pax-option=delete=atime,delete=ctime --blocking-factor=128 \\
+  --numeric-owner --sparse --one-file-system {ATTRIBUTES} {CAPABILITIES} \\
+  --anchored --exclude='./.trash-{"[0-9a-f]" * 8}' .
+"""
+UNPACK = f"""\
+cd -P {{path}} || exit 2
+[ -n "$(find .. -maxdepth 0 -user root ! -perm /077)" ] || {{{{ echo 'other accounts can reach it' >&2; exit 2; }}}}
+[ $(($(stat -f -c '%a * %S' .))) -ge {{size}} ] || exit {NO_ROOM}
+tar --extract --file=- --blocking-factor=128 --numeric-owner --same-owner --same-permissions --warning=no-timestamp \\
+  {ATTRIBUTES} {{capabilities}} || exit 2
+cat >/dev/null
+"""
+DISARM = f"""\
+changed=$(find . \\( -type b -o -type c \\) -printf x -delete \\
+  -o -type f -perm /6000 -printf x -exec chmod ug-s {{}} +) || exit 2
+echo "{DISARMED}${{#changed}}" >&2
+"""
+FLUSH = "sync -f .\n"
+
+
+@dataclass(frozen=True, slots=True)
+class Filled:
+    disarmed: int = 0
+    """How many devices were left out, and files lost their set-user-ID or set-group-ID bit."""
+
+
+Meter = Callable[[str, int | None], AbstractContextManager[Callable[[int], None]]]
+"""Shows a transfer with a title and an expected size. The function that it gives takes the number of bytes so far."""
+
+
+def unmetered(title: str, expected: int | None) -> AbstractContextManager[Callable[[int], None]]:
+    return nullcontext(lambda size: None)
+
+
+def await_volume(context: Context, persistence_id: str, host: str = "") -> StoredVolume:
+    """Wait until the agent of `host`, or any, has this volume and no executor holds it. Marathon knows that earlier."""
+    hosts = [context.cluster.host(host)] if host else None
+    listed: StoredVolume | None = None
+
+    def is_unused() -> bool:
+        nonlocal listed
+        volumes = (volume for agent in apis.trash().holdings(hosts) for volume in agent.volumes)
+        listed = next((volume for volume in volumes if volume.id == persistence_id), None)
+        return listed is not None and not listed.used_by
+
+    with context.apis() as apis:
+        wait_until(is_unused, timeout=AWAIT_SECONDS, interval=0.2)
+    if listed and not listed.used_by:
+        return listed
+    state = f"is still used by {', '.join(listed.used_by)}" if listed else "is not reported by its agent"
+    raise MesosctlError(f"the volume {persistence_id} {state}", where=host, fix="mesosctl doctor says why")
+
+
+def counted(chunks: Iterable[bytes], on_progress: Callable[[int], None]) -> Iterator[bytes]:
+    """The same chunks. `on_progress` gets the number of bytes so far."""
+    total = 0
+    for chunk in chunks:
+        total += len(chunk)
+        on_progress(total)
+        yield chunk
+
+
+def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> Generator[bytes, None, None]:
+    """Yield a volume as a tar stream. Its agent need not run.
+
+    Raises MesosctlError instead of ending if the stream is incomplete, or if files changed and it is not `is_live`.
+    """
+    with _connected(context, volume.host) as connection:
+        ended = yield from connection.download(PRELUDE + PACK.format(path=shlex.quote(volume.path)))
+    if ended.exit_status == FILES_CHANGED and not is_live:
+        raise _failure(volume, "changed while it was read", ended, "stop whatever else writes to it, and try again")
+    if ended.exit_status not in (0, FILES_CHANGED):
+        raise _failure(volume, "cannot be read", ended, "correct that, and try again")
+
+
+def require_filling(cluster: Cluster, what: str, fix: str) -> None:
+    """Raise RefusedError unless the agents can fill volumes. Call it before anything is stopped for that."""
+    if not cluster.can(Capability.FILL_VOLUMES):
+        raise RefusedError(f"{what}: the agents of {cluster.mesos_kind.value} cannot fill volumes", fix=fix)
+
+
+def fill_volume(
+    context: Context, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
+) -> Filled:
+    """Replace the data of a volume that no task uses with a tar stream. What it held goes to the trash.
+
+    The volume stays as it is unless `chunks` end without an error, so they can verify themselves. Only a stream that
+    `is_trusted` may create devices and privileged programs. `size` is the room that it needs, if that is known.
+    """
+    with _inbox(context, volume) as inbox, _connected(context, volume.host) as connection:
+        unpack = UNPACK.format(path=shlex.quote(inbox.path), size=size, capabilities=CAPABILITIES if is_trusted else "")
+        ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
+        if ended.exit_status == NO_ROOM:
+            raise MesosctlError(
+                f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB next to its present data",
+                where=volume.host,
+                fix="the volume is unchanged. Free some space, for example with mesosctl volume purge",
+            )
+        if ended.exit_status != 0:
+            raise _failure(volume, "cannot be filled", ended, "the volume is unchanged")
+    context.changing(f"{volume.id} filled", volume.host)
+    return Filled() if is_trusted else Filled(disarmed=int(ended.errors.rpartition(DISARMED)[2].split()[0]))
+
+
+def copy_volume(
+    context: Context, source: Volume, target: Volume, on_progress: Callable[[int], None] = lambda copied: None
+) -> int:
+    """Fill a volume with an exact copy of another. Returns the size of the stream; `on_progress` gets its growth."""
+    copied = 0
+
+    def note(total: int) -> None:
+        nonlocal copied
+        copied = total
+        on_progress(total)
+
+    with closing(read_volume(context, source)) as chunks:
+        fill_volume(context, target, counted(chunks, note), is_trusted=True)
+    return copied
+
+
+@contextmanager
+def _connected(context: Context, host: str) -> Iterator[Connection]:
+    with closing(context.connect(context.cluster)) as transport:
+        yield transport.connect(context.cluster.host(host))
+
+
+@contextmanager
+def _inbox(context: Context, volume: Volume) -> Iterator[Inbox]:
+    """A directory whose contents become those of the volume if the body succeeds, and are deleted otherwise."""
+    with context.apis() as apis:
+        try:
+            inbox = apis.trash().open_inbox(volume)
+        except NotFoundOnAgent as error:
+            fix = "filling a volume needs the bundled agent of this release: mesosctl upgrade"
+            raise MesosctlError(error.what, where=volume.host, fix=fix) from None
+    try:
+        yield inbox
+        with context.apis() as apis:  # an idle connection may not outlast the transfer
+            apis.trash().accept(inbox)
+    except BaseException:
+        with suppress(MesosctlError), context.apis() as apis:  # otherwise it expires
+            apis.trash().discard(inbox)
+        raise
+
+
+def _failure(volume: Volume, what: str, ended: Completed, fix: str) -> MesosctlError:
+    if ended.exit_status == NO_TAR:
+        return MesosctlError("GNU tar is not installed", where=volume.host, fix="mesosctl bootstrap installs it")
+    reasons = [printable(line) for line in ended.errors.splitlines()[-5:]] or [f"exit status {ended.exit_status}"]
+    return MesosctlError("\n    ".join([f"{volume.path} {what}:", *reasons]), where=volume.host, fix=fix)

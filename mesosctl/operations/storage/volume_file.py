@@ -1,0 +1,156 @@
+"""The file of `volume export`: a tar file that any tar unpacks, and that carries its own checksum.
+
+a pax global header      announces the checksum, so that a truncated file is not taken for one without any
+the volume's tar stream
+one block                `mesosctl-volume sha256=…` of everything before it, which tar never reads
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import stat
+import tarfile
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import BinaryIO
+
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model.private_files import PRIVATE
+from mesosctl.support.atomic_files import replacing
+
+BLOCK = tarfile.BLOCKSIZE
+CHUNK = 2**20
+ANNOUNCEMENT = "mesosctl-volume with a checksum in its last block"
+HEADER = tarfile.TarInfo.create_pax_global_header({"comment": ANNOUNCEMENT})
+CHECKSUM = b"mesosctl-volume sha256="
+END_OF_ARCHIVE = bytes(2 * BLOCK)
+USTAR = slice(257, 262)
+"""Where the first header of a tar file says `ustar`."""
+
+
+@dataclass(frozen=True, slots=True)
+class FileSummary:
+    size: int
+    sha256: str
+    """Of the whole file, as sha256sum prints it."""
+    has_checksum: bool = True
+
+
+@dataclass(frozen=True, slots=True)
+class TarTarget:
+    """Where an export goes: a file, or a stream that is already open."""
+
+    name: str
+    stream: BinaryIO | None = None
+
+    def replaces(self) -> bool:
+        """Whether it is an existing tar file. Raises RefusedError if it is another file, or cannot be created."""
+        path = Path(self.name)
+        if self.stream:
+            return False
+        if not os.access(path.parent, os.W_OK) and not path.exists():
+            what = "is not writable" if path.parent.is_dir() else "does not exist"
+            raise RefusedError(f"the folder {what}", where=str(path.parent), fix="choose another file")
+        if not path.is_file():
+            return False
+        with _reading(self.name), path.open("rb") as present:
+            start = present.read(BLOCK)
+        if start and start[USTAR] != b"ustar":
+            raise RefusedError("exists and is not a tar file", where=self.name, fix="choose another file")
+        return True
+
+    @contextmanager
+    def opened(self) -> Iterator[BinaryIO]:
+        """A file appears only if the block succeeds. Raises MesosctlError, also for a reader that has gone away."""
+        path = Path(self.name)
+        try:
+            if self.stream:
+                yield self.stream
+                self.stream.flush()
+            elif path.exists() and not path.is_file():  # a named pipe, or a device
+                with path.open("wb") as stream:
+                    yield stream
+            else:
+                with replacing(path.resolve(), mode=PRIVATE) as stream:
+                    yield stream
+        except OSError as error:
+            what = f"cannot be written: {error.strerror}"
+            raise MesosctlError(
+                what, where=self.name, fix="the export is incomplete; the volume is unchanged"
+            ) from None
+
+
+def write(stream: BinaryIO, tar: Iterable[bytes]) -> FileSummary:
+    """Write a tar stream with its checksum. Raises OSError."""
+    digest, size, last = hashlib.sha256(HEADER), len(HEADER), HEADER
+    for chunk in tar:
+        stream.write(last)
+        digest.update(chunk)
+        size, last = size + len(chunk), chunk
+    checksum = _checksum_block(digest.hexdigest())
+    digest.update(checksum)
+    stream.write(last + checksum)  # at once, because a tar that reads from a pipe exits at the end of the archive
+    return FileSummary(size + BLOCK, digest.hexdigest())
+
+
+class TarSource:
+    """A tar file or stream from anywhere. Methods raise RefusedError."""
+
+    def __init__(self, name: str, stream: BinaryIO) -> None:
+        self.name = name
+        self._stream = stream
+        self.summary: FileSummary | None = None
+        """Set once it has been read to its end and found whole."""
+
+    def verify(self) -> None:
+        """Read a file once in advance, so that a damaged one stops no app. A pipe can be read only once."""
+        with _reading(self.name):
+            if stat.S_ISREG(os.fstat(self._stream.fileno()).st_mode):
+                start = self._stream.tell()
+                for _ in self.chunks():
+                    pass
+                self._stream.seek(start)
+
+    def chunks(self) -> Iterator[bytes]:
+        """Yield the contents. Raises instead of ending if they are truncated or damaged."""
+        digest, size = hashlib.sha256(), 0
+        start = unread = self._read(len(HEADER))
+        if start[USTAR] != b"ustar" and start != END_OF_ARCHIVE:
+            fix = "if it is compressed, unpack it into a pipe: zcat FILE | mesosctl volume import APP - --yes"
+            raise RefusedError("this is not a tar file", where=self.name, fix=fix)
+        # The end is kept back until it is known whether it has a checksum.
+        while more := self._read(CHUNK):
+            unread += more
+            chunk, unread = unread[: -len(END_OF_ARCHIVE)], unread[-len(END_OF_ARCHIVE) :]
+            digest.update(chunk)
+            size += len(chunk)
+            yield chunk
+        digest.update(unread[:-BLOCK])
+        last_block = unread[-BLOCK:]
+        has_checksum = last_block.startswith(CHECKSUM)
+        if has_checksum and last_block != _checksum_block(digest.hexdigest()):
+            raise RefusedError("the file is damaged: its checksum is wrong", where=self.name, fix="use another copy")
+        if not has_checksum and (ANNOUNCEMENT.encode() in start or unread != END_OF_ARCHIVE):
+            raise RefusedError("the file is truncated, or its end was changed", where=self.name, fix="use another copy")
+        digest.update(last_block)
+        self.summary = FileSummary(size + len(unread), digest.hexdigest(), has_checksum)
+        yield unread
+
+    def _read(self, size: int) -> bytes:
+        with _reading(self.name):
+            return self._stream.read(size)
+
+
+def _checksum_block(sha256: str) -> bytes:
+    return (CHECKSUM + sha256.encode() + b"\n").ljust(BLOCK, b"\0")
+
+
+@contextmanager
+def _reading(name: str) -> Iterator[None]:
+    try:
+        yield
+    except OSError as error:
+        raise RefusedError(f"cannot be read: {error.strerror}", where=name) from None

@@ -1,0 +1,356 @@
+"""Takes the persistent volumes off a host that leaves: moves them with their instances, or gives them up.
+
+Marathon stores how far each move has come (`mesosctl.runtime.marathon.core.residents`), and each step here begins with
+what Marathon says. So any control machine can continue after an interruption.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
+
+from mesosctl.clients.apis import ClusterApis
+from mesosctl.clients.master import Agent, is_of
+from mesosctl.clients.residents import Residents, ResidentsUnsupported, ResidentTimeout
+from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.clients.workloads import Workload
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Capability
+from mesosctl.operations.apps import volume_plan
+from mesosctl.operations.apps.drain_plan import successor_of
+from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts.drain import draining
+from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, require_filling, unmetered
+from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
+from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
+from mesosctl.support.text import printable
+from mesosctl.tasks.mesos.configuration import agent_flags
+
+HOLD_REASON = "the move of its volume"
+ANY_AGENT = ""
+PREFERRED_SECONDS = 10.0
+"""How long the agent of the plan may take to reserve, before any other may."""
+RESERVE_SECONDS = 60.0
+ALTERNATIVES = 2
+"""How many more agents are tried by name if that of the plan does not reserve, or lacks space or an image."""
+OR_DELETE = "To delete the host's volumes instead, add --delete-volumes; `mesosctl volume export APP FILE` saves one"
+
+
+def hostnames(cluster: Cluster, host: Host) -> frozenset[str]:
+    """The names under which Marathon may know the agent of a host."""
+    if not host.has(Role.AGENT):
+        return frozenset()
+    return frozenset({host.name, host.address, agent_flags(cluster, host)["hostname"]})
+
+
+def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], successor: str = "") -> VolumePlan:
+    """Raises RefusedError if volumes might be able to move, but that cannot be found out or done now."""
+    names = hostnames(context.cluster, host)
+    volumes = [volume for agent in holdings for volume in agent.volumes if volume.app]
+    try:
+        workloads = _resident_workloads(context, host)
+        if not workloads:
+            return VolumePlan()
+        with context.apis() as apis:
+            residents, agents = Residents(apis.marathon).list(), apis.master().agents()
+    except ResidentsUnsupported:
+        reason = "this Marathon cannot move volumes"
+        plan = volume_plan.without_support(workloads, names, reason)
+        if plan.losses and context.cluster.can(Capability.FILL_VOLUMES):  # then it is an earlier release of ours
+            raise _cannot_move(host, reason, "mesosctl upgrade") from None
+        return plan
+    except MesosctlError as error:
+        if volumes:
+            raise _cannot_move(host, error.what, "`mesosctl doctor` says why") from None
+        return VolumePlan(is_known=False)
+    # The master reports a drained agent as inactive. Whether that one responds shows in `holdings`.
+    own = next((agent for agent in agents if is_of(agent, host) and (agent.connected or agent.deactivated)), None)
+    is_silent = own is None or any(agent.error for agent in holdings)
+    if is_silent and any(is_on(resident.site, names) for resident in residents):
+        raise _cannot_move(host, "its agent is not responding", f"mesosctl restart mesos-agent --limit {host.name}")
+    destinations = [agent for agent in agents if _host_of(context.cluster, agent)]
+    preferred = next((agent.hostname for agent in agents if _is_successor(context.cluster, agent, successor)), "")
+    if successor and own and not preferred:
+        destinations.append(successor_of(own, successor))
+    absent = [
+        agent_flags(context.cluster, other)["hostname"]
+        for other in context.cluster.with_role(Role.AGENT)
+        if other.name != host.name and not any(is_of(agent, other) for agent in destinations)
+    ]
+    planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
+    plan = planner.plan({volume.id for volume in volumes})
+    if plan.moves or plan.hindrances:
+        _require_moves(context.cluster, host)
+    if plan.hindrances:
+        reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
+        fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
+        raise _cannot_move(host, "\n    ".join(map(printable, reasons)), "; ".join(map(printable, fixes)))
+    return plan
+
+
+def plan_giving_up(context: Context, host: Host) -> VolumePlan:
+    """Does not contact the host."""
+    if not host.has(Role.AGENT):
+        return VolumePlan()
+    names = hostnames(context.cluster, host)
+    try:
+        workloads = _resident_workloads(context, host)
+        if not workloads:
+            return VolumePlan()
+        with context.apis() as apis:
+            return volume_plan.giving_up(Residents(apis.marathon).list(), names)
+    except ResidentsUnsupported:
+        return volume_plan.without_support(workloads, names, "")
+    except MesosctlError:
+        return VolumePlan(is_known=False)
+
+
+def move_volumes(context: Context, host: Host, plan: VolumePlan, timeout: float, meter: Meter = unmetered) -> None:
+    """Move all instances off the host, one at a time, except those that the plan gives up."""
+    if not (workloads := _resident_workloads(context, host)):
+        return
+    try:
+        with context.apis() as apis:
+            _Mover(context, apis, host, timeout, meter).run(plan)
+    except ResidentsUnsupported:
+        unmoved = volume_plan.without_support(workloads, hostnames(context.cluster, host), "")
+        if not unmoved.lost_apps <= plan.lost_apps:
+            raise
+
+
+def give_up_volumes(context: Context, host: Host, names: Collection[str]) -> None:
+    """Let the apps that have volumes on an agent with one of these hostnames start on empty ones."""
+    if not host.has(Role.AGENT) or not (workloads := _resident_workloads(context, host)):
+        return
+    with context.apis() as apis:
+        residents = Residents(apis.marathon)
+        try:
+            listed = residents.list()
+        except ResidentsUnsupported:
+            losses = volume_plan.without_support(workloads, names, "").losses
+            if losses:
+                context.changing("volumes given up", host.name)
+                apis.marathon.wipe([loss.instance for loss in losses])
+            return
+        for resident in listed:
+            for site in (resident.spare, resident.site):
+                if site and is_on(site, names):
+                    context.changing(f"volumes of {resident.id} given up", host.name)
+                    residents.give_up(resident.id, site.host)
+
+
+class _Mover:
+    def __init__(self, context: Context, apis: ClusterApis, host: Host, timeout: float, meter: Meter) -> None:
+        self._meter = meter
+        self._context = context
+        self._apis = apis
+        self._host = host
+        self._hostnames = hostnames(context.cluster, host)
+        self._timeout = timeout
+        self._residents = Residents(apis.marathon, timeout)
+
+    def run(self, plan: VolumePlan) -> None:
+        """An instance that no agent can take does not keep the others from moving."""
+        given_up = {loss.instance for loss in plan.losses}
+        preferred = {move.instance: (move.to, *move.alternatives[:ALTERNATIVES]) for move in plan.moves}
+        leaving = [resident for resident in self._residents.list() if self._is_here(resident)]
+        unplaced = []
+        # An interrupted move comes first, so that an app never lacks two instances.
+        for resident in sorted(leaving, key=lambda resident: resident.move is None):
+            if resident.id not in given_up:
+                try:
+                    self._move(resident, preferred.get(resident.id, ()))
+                except UnfitTarget as error:
+                    unplaced.append(error)
+        if unplaced:
+            raise unplaced[0]
+
+    def _is_here(self, resident: Resident) -> bool:
+        return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
+
+    def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
+        _require_moves(self._context.cluster, self._host)  # the volume may be newer than the plan
+        self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
+        is_valid_here = is_on(resident.site, self._hostnames)
+        if resident.move is MoveStage.SWITCHED:
+            if is_valid_here and self._return_to_original(resident):
+                self._context.events.say(f"{resident.app}: returned to its original volume")
+                return
+            self._finish(resident)
+        elif resident.spare and not self._can_fill(resident.spare):
+            self._residents.cancel(resident.id)
+        if not is_valid_here:
+            return
+        with self._cancelled_on_failure(resident):
+            self._find_target(resident, preferred)
+            with self._residents.leased(resident.id, HOLD_REASON) as stopped:
+                self._copy(stopped)
+                self._residents.switch(stopped)
+        self._finish(resident)
+
+    @contextmanager
+    def _cancelled_on_failure(self, resident: Resident) -> Iterator[None]:
+        """Leave no reservation behind. Marathon refuses if the switch has arrived, and a task has been launched."""
+        try:
+            yield
+        except BaseException:
+            with suppress(MesosctlError):
+                Residents(self._apis.marathon, patience=0).cancel(resident.id)
+            raise
+
+    def _find_target(self, resident: Resident, preferred: Sequence[str]) -> None:
+        """Reserve on an agent that has the space and the images. The app keeps running. Raises UnfitTarget."""
+        failures: list[UnfitTarget] = []
+        for hostname in (*preferred, ANY_AGENT):
+            if hostname == ANY_AGENT and failures:
+                break  # Marathon might choose one of those again
+            if reserved := self._reserve(resident, hostname):
+                try:
+                    self._prepare(reserved)
+                except UnfitTarget as failure:
+                    failures.append(failure)
+                    self._residents.cancel(resident.id)
+                else:
+                    return
+        reasons = [failure.what for failure in failures] or [f"no other agent has room for {resident.app}"]
+        fix = failures[0].fix if failures else "it needs its CPUs, memory, ports and kind of disk. Make room"
+        head = f"{resident.app} was not stopped, and stays on {self._host.name} with its volumes:"
+        raise UnfitTarget("\n    ".join([head, *reasons]), fix=f"{fix}; then run this again")
+
+    def _reserve(self, resident: Resident, hostname: str) -> Resident | None:
+        """The instance with its spare site; None if no agent has reserved one in time."""
+        seconds = min(RESERVE_SECONDS if hostname == ANY_AGENT else PREFERRED_SECONDS, self._timeout)
+        self._residents.move(resident.id, hostname)
+        with suppress(ResidentTimeout):
+            return Residents(self._apis.marathon, seconds).wait(resident.id, _has_spare, "placed")
+        return None
+
+    def _prepare(self, reserved: Resident) -> None:
+        destination = self._destination_of(reserved)
+        assert reserved.spare
+        if not (sources := self._reported(reserved.site)):
+            what = f"the agent does not report the volumes of {reserved.app}"
+            raise MesosctlError(what, where=self._host.name, fix="`mesosctl doctor` says why; then run this again")
+        workload = _resident_workloads(self._context, self._host).get(reserved.app)
+        # Images come first, because they may take space on the same disk.
+        for image in workload.images if workload and not reserved.suspended else ():
+            self._context.events.say(f"{reserved.app}: getting {printable(image.name)} onto {destination.name}")
+            provide_image(self._context, destination, reserved.app, image)
+        copies = [
+            (sources[volume.path], await_volume(self._context, volume.id, destination.name))
+            for volume in reserved.spare.volumes
+            if volume.path in sources  # one that was added since the instance last started has nothing to copy
+        ]
+        require_space(self._context, copies)
+
+    def _copy(self, stopped: Resident) -> None:
+        destination = self._destination_of(stopped)
+        assert stopped.site
+        assert stopped.spare
+        targets = {volume.path: volume.id for volume in stopped.spare.volumes}
+        if any(volume.path not in targets for volume in stopped.site.volumes):
+            raise MesosctlError(f"{stopped.app} has got another volume since its move began", fix="run this again")
+        for volume in stopped.site.volumes:
+            self._context.events.say(f"{stopped.app}: stopped; copying volume {volume.path} to {destination.name}")
+            # Only the agent knows for sure that the task is gone: Marathon also gives up one that it cannot reach.
+            source = await_volume(self._context, volume.id, self._host.name)
+            target = await_volume(self._context, targets[volume.path], destination.name)
+            with self._meter(stopped.app, None) as on_progress:
+                copy_volume(self._context, source, target, on_progress)
+
+    def _finish(self, resident: Resident) -> None:
+        """Release the original once the copy has proved itself. Otherwise return to it, or else keep both."""
+        try:
+            moved = self._residents.wait_ready(resident.id)
+        except ResidentTimeout:
+            raise self._failed_on_copy(resident, f"it is not healthy after {self._timeout:g} s") from None
+        assert moved.site
+        if moved.launch_error and not moved.suspended:
+            raise self._failed_on_copy(resident, printable(moved.launch_error))
+        # Marathon learns only after a minute that a host has lost its power.
+        if not self._reported(moved.site):
+            raise self._failed_on_copy(resident, f"the agent of {moved.site.host} does not report that copy")
+        self._residents.finish(resident.id)
+        state = "suspended" if moved.suspended else "running"
+        self._context.events.say(f"{resident.app}: moved with its data, and {state} on {moved.site.host}")
+
+    def _failed_on_copy(self, resident: Resident, reason: str) -> MesosctlError:
+        """Return to the original if that loses nothing. The error says which of the two is valid."""
+        if self._return_to_original(resident):
+            what = f"{resident.app} did not start on the copy of its volume, and has returned to the original: {reason}"
+            return MesosctlError(what, fix="correct that, then run this again")
+        return MesosctlError(
+            f"{resident.app} does not work on the copy of its volume: {reason}. The copy is now the valid one; the "
+            "original has been kept",
+            fix=f"`mesosctl app show {resident.app}` says why. Repair the app, or scale it to 0 to do without this "
+            "proof; then run this again",
+        )
+
+    def _return_to_original(self, resident: Resident) -> bool:
+        """Whether the instance has returned. That releases the copy, so the original must still be there."""
+        current = self._residents.get(resident.id)
+        if not current.awaits_first_start or not self._reported(current.spare):
+            return False
+        if not current.stopped and not self._reported(current.site):
+            return False  # nobody can tell whether its task has started
+        with self._residents.leased(resident.id, HOLD_REASON) as stopped:  # ends a launch that is under way
+            if stopped.awaits_first_start:
+                self._residents.cancel(resident.id)
+        return stopped.awaits_first_start
+
+    def _can_fill(self, spare: VolumeSite) -> bool:
+        """Whether the spare site of an earlier run is still of use."""
+        return not is_on(spare, self._hostnames) and bool(self._destination(spare.host) and self._reported(spare))
+
+    def _reported(self, site: VolumeSite | None) -> dict[str, StoredVolume]:
+        """The volumes of a site by path, as its agent reports them now; empty unless it reports them all."""
+        cluster = self._context.cluster
+        hosts = [host for host in cluster.with_role(Role.AGENT) if is_on(site, hostnames(cluster, host))]
+        if site is None or not hosts:
+            return {}
+        present = {volume.id: volume for agent in self._apis.trash().holdings(hosts) for volume in agent.volumes}
+        if any(volume.id not in present for volume in site.volumes):
+            return {}
+        return {volume.path: present[volume.id] for volume in site.volumes}
+
+    def _destination_of(self, resident: Resident) -> Host:
+        if resident.spare and (destination := self._destination(resident.spare.host)):
+            return destination
+        fix = "add that agent to the inventory, or bring it back; then run this again"
+        raise MesosctlError(f"{resident.app} was placed on an agent that cannot be filled", fix=fix)
+
+    def _destination(self, hostname: str) -> Host | None:
+        agents = (agent for agent in self._apis.master().agents() if agent.hostname == hostname and is_usable(agent))
+        return next((_host_of(self._context.cluster, agent) for agent in agents), None)
+
+
+def _resident_workloads(context: Context, host: Host) -> Mapping[str, Workload]:
+    with draining(context, host) as drain:
+        return {id: workload for id, workload in drain.workloads().items() if workload.is_resident}
+
+
+def _has_spare(resident: Resident) -> bool:
+    return resident.move is MoveStage.RESERVED
+
+
+def _host_of(cluster: Cluster, agent: Agent) -> Host | None:
+    return next((host for host in cluster.with_role(Role.AGENT) if is_of(agent, host)), None)
+
+
+def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
+    return cluster.has_host(successor) and is_of(agent, cluster.host(successor))
+
+
+def _require_moves(cluster: Cluster, host: Host) -> None:
+    require_filling(
+        cluster,
+        f"refused, nothing was deleted. The volumes of {host.name} cannot be moved",
+        "save each with `mesosctl volume export APP FILE`. Then add --delete-volumes; the apps will get empty ones",
+    )
+
+
+def _cannot_move(host: Host, reason: str, remedy: str) -> RefusedError:
+    what = f"refused, nothing was deleted. The volumes of {host.name} cannot be moved now:\n    {reason}"
+    return RefusedError(what, fix=f"{remedy}; then run this again.\n  {OR_DELETE}")

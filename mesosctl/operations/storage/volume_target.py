@@ -1,0 +1,89 @@
+"""Prepares the host that an instance is about to move to, while the instance still runs: disk space and images."""
+
+from __future__ import annotations
+
+import shlex
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import closing
+
+from mesosctl.clients.volumes import Volume
+from mesosctl.clients.workloads import Image
+from mesosctl.engine.command import PATH
+from mesosctl.errors import MesosctlError
+from mesosctl.model import Host
+from mesosctl.operations.context import Context
+from mesosctl.support.text import printable
+from mesosctl.tasks.mesos.configuration import agent_flags
+
+SECONDS = 1800.0
+"""The time limit for adding up the files of a volume, and for a pull."""
+# Files may vanish while the task runs, so the exit status of du means nothing.
+USED = "cd {path} && du --summarize --one-file-system --block-size=1 . | cut -f1"
+FREE = "stat --format=%d {path} && echo $(($(stat --file-system --format='%a * %S' {path})))"
+# Unlike the agent, Docker's client finds the login for Docker Hub under only one of its names.
+PULL = """\
+export DOCKER_HOST=unix://{socket}
+! {may_be_cached} || ! docker image inspect -- {image} >/dev/null 2>&1 || exit 0
+folder=$(mktemp -d) || exit
+trap 'rm -r "$folder"' EXIT
+logins={logins}
+case $logins in
+/*) cat "$logins" ;;
+*) printf %s "$logins" ;;
+esac | sed -E 's#"(index[.]|registry-1[.])?docker[.]io"#"https://index.docker.io/v1/"#' >"$folder/config.json"
+docker --config "$folder" pull --quiet -- {image} </dev/null"""
+
+
+class UnfitTarget(MesosctlError):
+    """An instance cannot move to an agent now. It has not been stopped."""
+
+
+class _ScriptFailed(MesosctlError):
+    pass
+
+
+def require_space(context: Context, copies: Sequence[tuple[Volume, Volume]]) -> None:
+    """Raise UnfitTarget unless each source fits into its target. A reservation says nothing about the real disk."""
+    needed: Counter[str] = Counter()
+    for source, target in copies:
+        *_, used = _output(context, source.host, USED.format(path=shlex.quote(source.path)))
+        *_, device, free = _output(context, target.host, FREE.format(path=shlex.quote(target.path)))
+        needed[device] += int(used)
+        if needed[device] > int(free):
+            raise UnfitTarget(
+                f"it has {needed[device] / 2**20:.0f} MB of data, and only {int(free) / 2**20:.0f} MB are free on "
+                f"{target.host}",
+                fix=f"free some space there (`mesosctl volume list --limit {target.host}` shows its volumes and trash)",
+            )
+
+
+def provide_image(context: Context, host: Host, app: str, image: Image) -> None:
+    """Pull an image as the host's agent would, with its logins. Raises UnfitTarget."""
+    flags = agent_flags(context.cluster, host)
+    script = PULL.format(
+        socket=shlex.quote(flags.get("docker_socket", "/var/run/docker.sock")),
+        may_be_cached="false" if image.is_always_pulled else "true",
+        image=shlex.quote(image.name),
+        logins=shlex.quote(flags.get("docker_config", "{}").removeprefix("file://")),
+    )
+    try:
+        _output(context, host.name, script)
+    except _ScriptFailed as error:
+        problem = f"{host.name} cannot pull {printable(image.name)}: {error.what}"
+        if not image.may_have_login:
+            fix = f"bring the registry or that tag back, or give the app another image: mesosctl app update {app} FILE"
+            raise UnfitTarget(problem, fix=fix) from None
+        # Only a task gets the app's secrets. If its pull fails too, the instance returns to its original.
+        context.events.warn(f"{app}: {problem}. Its task will try again with the app's own login")
+
+
+def _output(context: Context, host: str, script: str) -> list[str]:
+    lines: list[str] = []
+    with closing(context.connect(context.cluster)) as transport:
+        connection = transport.connect(context.cluster.host(host))
+        ended = connection.run(f"export PATH={PATH} LC_ALL=C\n{script}\n", lines.append, timeout=SECONDS)
+    if ended.exit_status != 0:
+        reason = printable(ended.errors.strip().rpartition("\n")[2]) or f"exit status {ended.exit_status}"
+        raise _ScriptFailed(reason, where=host, fix="correct that, then run this again")
+    return lines

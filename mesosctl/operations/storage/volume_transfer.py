@@ -1,0 +1,225 @@
+"""`volume export` and `volume import`: one persistent volume as a tar file, and back."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from contextlib import closing
+from dataclasses import dataclass
+
+from mesosctl.clients.marathon import absolute
+from mesosctl.clients.residents import Residents
+from mesosctl.clients.specs import has_volumes
+from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Host
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.operations.hosts.workloads_at_risk import at_stake
+from mesosctl.operations.storage import volume_file
+from mesosctl.operations.storage.volume_data import (
+    Meter,
+    await_volume,
+    counted,
+    fill_volume,
+    read_volume,
+    require_filling,
+    unmetered,
+)
+from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
+from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
+from mesosctl.operations.storage.volumes import measured_holdings, require_reports, volume_name
+from mesosctl.shared.marathon_model.answers.residents import Resident
+from mesosctl.shared.marathon_model.volume_names import volume_name_for
+
+
+@dataclass(frozen=True, slots=True)
+class VolumeChoice:
+    """A volume as the operator names it."""
+
+    owner: str
+    """An app or a pod, or a persistence id."""
+    name: str = ""
+    """Which of an instance's volumes."""
+
+    def among(self, volumes: Sequence[StoredVolume]) -> StoredVolume | None:
+        """None if the owner has no volume. Raises RefusedError unless exactly one of its volumes is meant."""
+        owned = [volume for volume in volumes if self.owner == volume.id or absolute(self.owner) == volume.app]
+        named = [volume for volume in owned if not self.name or self._is_name_of(volume)]
+        if len(named) == 1:
+            return named[0]
+        if not owned:
+            return None
+        choices = "".join(
+            f"\n    {shlex.quote(volume.id)}  ({volume.container_path} on {volume.host})" for volume in named or owned
+        )
+        raise RefusedError(
+            f"{self.owner} has {len(named)} volumes" if named else f"{self.owner} has no volume {self.name}",
+            fix=f"choose one with --volume and --limit, or give its id in place of the app:{choices}",
+        )
+
+    def _is_name_of(self, volume: StoredVolume) -> bool:
+        """Agents know a volume with an absolute path only by the name that Marathon derives from it."""
+        return not {self.name, volume_name_for(self.name)}.isdisjoint((volume.container_path, volume_name(volume)))
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ExportPlan(Plan):
+    volume: StoredVolume
+    instance: Resident | None
+    """It will be held stopped."""
+    is_live: bool
+    """A task may write to the volume while it is read."""
+    replaces: bool
+    """The file exists."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Transferred(Outcome):
+    volume: StoredVolume
+    file: FileSummary
+    disarmed: int = 0
+
+
+@dataclass(kw_only=True)
+class ExportVolume(Operation[ExportPlan, Transferred]):
+    choice: VolumeChoice
+    target: TarTarget
+    stops: bool = True
+    meter: Meter = unmetered
+    action = "volume export"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()  # Marathon lets only one client hold an instance
+
+    def plan(self, context: Context) -> ExportPlan:
+        replaces = self.target.replaces()
+        users = VolumeUsers.ask(context, _holdings_even_of_stopped_agents(context))
+        volume = self._volume(users)
+        stops = self.stops and not volume.entry
+        instance = users.instance_to_stop(volume, otherwise=NO_STOP) if stops else None
+        interrupts = instance is not None and not instance.stopped
+        return ExportPlan(
+            question=f"Export the volume of {volume.app or volume.id}?" if interrupts or replaces else "",
+            volume=volume,
+            instance=instance,
+            is_live=not self.stops and not volume.entry and users.is_in_use(volume),
+            replaces=replaces,
+        )
+
+    def apply(self, plan: ExportPlan, context: Context) -> Transferred:
+        volume, pauses = plan.volume, Pauses(context)
+        with (
+            self.target.opened() as stream,
+            pauses.stopped(plan.instance, [volume]),
+            closing(read_volume(context, volume, is_live=plan.is_live)) as chunks,
+            self.meter(volume.app or volume.id, volume.used_bytes) as on_progress,
+        ):
+            file = volume_file.write(stream, counted(chunks, on_progress))
+        pauses.await_return(done=f"{self.target.name} is complete")
+        return Transferred(volume=volume, file=file)
+
+    def _volume(self, users: VolumeUsers) -> StoredVolume:
+        trash = (entry for agent in users.holdings for entry in agent.trash)
+        volume = next((entry for entry in trash if entry.entry == self.choice.owner), None)
+        volume = volume or self.choice.among(users.volumes())
+        if volume is None:
+            require_reports(users.holdings)
+            if spare := self.choice.among(users.spares()):
+                what = f"this volume of {spare.app} is left from an unfinished move, and is not the valid one"
+                raise RefusedError(what, where=spare.host, fix=f"`mesosctl volume list {spare.app}` shows both")
+            raise RefusedError(f"no agent has a volume of {self.choice.owner}", fix="mesosctl volume list shows them")
+        return volume
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ImportPlan(Plan):
+    app: str
+    volume: StoredVolume | None
+    """None: the app gets a new one."""
+    instance: Resident | None = None
+    """It will be held stopped."""
+
+
+@dataclass(kw_only=True)
+class ImportVolume(Operation[ImportPlan, Transferred]):
+    choice: VolumeChoice
+    source: TarSource
+    meter: Meter = unmetered
+    action = "volume import"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()
+
+    def plan(self, context: Context) -> ImportPlan:
+        fix = "scale the app to 0, and unpack the file into the volume; `mesosctl volume list` shows its path"
+        require_filling(context.cluster, "nothing was imported", fix)
+        users = VolumeUsers.ask(context, measured_holdings(context))
+        volume = self.choice.among(users.volumes())
+        if volume is None:
+            app = absolute(self.choice.owner)
+            self._check_app_without_volumes(app, users, context)
+            plan = ImportPlan(question=f"Import into {app}?", app=app, volume=None)
+        else:
+            if users.obstacle and not volume.disk:
+                raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
+            instance = users.instance_to_stop(volume)
+            question = f"Import into {volume.app or volume.id}?"
+            plan = ImportPlan(question=question, app=volume.app, volume=volume, instance=instance)
+        self.source.verify()
+        return plan
+
+    def apply(self, plan: ImportPlan, context: Context) -> Transferred:
+        if plan.volume is None:
+            return self._fill_new(plan.app, context)
+        pauses = Pauses(context)
+        with pauses.stopped(plan.instance, [plan.volume]):
+            transferred = self._fill(plan.volume, context)
+        pauses.await_return(done="The data are imported; `mesosctl volume restore` brings the previous ones back")
+        return transferred
+
+    def _check_app_without_volumes(self, app: str, users: VolumeUsers, context: Context) -> None:
+        require_reports(users.holdings)
+        if users.obstacle:
+            raise users.obstacle
+        if any(resident.app == app for resident in users.residents) or not context.is_whole:
+            raise RefusedError(f"these agents have no volume of {app}", fix=f"mesosctl app show {app} says where it is")
+        with context.apis() as apis:
+            definitions = apis.marathon.definitions()
+        if not any(definition["id"] == app and has_volumes(definition) for definition in definitions):
+            raise RefusedError(
+                f"there is no app or pod {app} with a persistent volume",
+                fix="apply its definition first; with `instances: 0` it never starts on an empty volume",
+            )
+
+    def _fill_new(self, app: str, context: Context) -> Transferred:
+        """Give the app a suspended instance, whose volumes it uses when it is scaled up."""
+        context.events.say(f"Creating a volume for {app}")
+        with context.apis() as apis:
+            residents = Residents(apis.marathon, WAIT_SECONDS)
+            instance = residents.add(app, context.action)
+            context.changing(f"{instance.id} added")
+            with residents.held(instance.id, context.action) as held:
+                assert held.site
+                volume = self.choice.among([await_volume(context, volume.id) for volume in held.site.volumes])
+                assert volume
+                return self._fill(volume, context)
+
+    def _fill(self, volume: StoredVolume, context: Context) -> Transferred:
+        size = self.source.summary.size if self.source.summary else 0
+        try:
+            with self.meter(volume.app or volume.id, size) as on_progress:
+                filled = fill_volume(context, volume, counted(self.source.chunks(), on_progress), size=size)
+        except RefusedError as error:  # the instance has been stopped for it, so something has changed
+            raise MesosctlError(error.what, where=error.where, fix=f"the volume is unchanged; {error.fix}") from None
+        assert self.source.summary
+        return Transferred(volume=volume, file=self.source.summary, disarmed=filled.disarmed)
+
+
+def _holdings_even_of_stopped_agents(context: Context) -> list[Holdings]:
+    """Data must be able to leave a host whose agent no longer starts, so its work directory is read instead."""
+    holdings = {agent.host: agent for agent in measured_holdings(context)}
+    if silent := [context.cluster.host(agent.host) for agent in holdings.values() if agent.error]:
+        context.survey([], silent)
+        holdings |= {agent.host: agent for agent in at_stake(context.on(*silent))}
+    return list(holdings.values())

@@ -1,0 +1,120 @@
+"""Finds the instance that uses a volume, and keeps it stopped while the volume is read or filled."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from mesosctl.clients.residents import Residents
+from mesosctl.clients.trash import Holdings, StoredVolume
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.operations.context import Context
+from mesosctl.operations.storage.volume_data import await_volume
+from mesosctl.shared.marathon_model.answers.residents import Resident
+
+WAIT_SECONDS = 300.0
+"""How long an instance may take to stop, and to be healthy again."""
+NO_STOP = "or add --no-stop, for a copy that may be inconsistent"
+
+
+@dataclass(frozen=True, slots=True)
+class VolumeUsers:
+    """Who uses the volumes of some agents."""
+
+    holdings: Sequence[Holdings]
+    residents: Sequence[Resident] = ()
+    obstacle: MesosctlError | None = None
+    """Why Marathon cannot stop an instance."""
+
+    @classmethod
+    def ask(cls, context: Context, holdings: Sequence[Holdings]) -> VolumeUsers:
+        try:
+            with context.apis() as apis:
+                return cls(holdings, Residents(apis.marathon).list())
+        except MesosctlError as error:
+            return cls(holdings, obstacle=error)
+
+    def volumes(self) -> list[StoredVolume]:
+        """The live volumes, without the other ends of moves: those are incomplete, or out of date."""
+        spares = self.spares()
+        return [volume for agent in self.holdings for volume in agent.volumes if volume not in spares]
+
+    def spares(self) -> list[StoredVolume]:
+        """The ends of moves that their instances do not use."""
+        ids = {volume.id for resident in self.residents if resident.spare for volume in resident.spare.volumes}
+        return [volume for agent in self.holdings for volume in agent.volumes if volume.id in ids]
+
+    def instance_to_stop(self, volume: StoredVolume, *, otherwise: str = "") -> Resident | None:
+        """The instance that has this volume; None if nothing uses it and Marathon knows of none.
+
+        Raises RefusedError if its user cannot be stopped. `otherwise` is what the operator can do instead.
+        """
+        for resident in self.residents:
+            if resident.site and volume.id in (own.id for own in resident.site.volumes):
+                if resident.held_for:
+                    what = f"{volume.app} is held stopped for {resident.held_for}"
+                    raise RefusedError(what, where=volume.host, fix="finish that first")
+                return resident
+        if self.is_in_use(volume):
+            reason = self.obstacle.what if self.obstacle else "Marathon does not know its task"
+            stop = f"stop it first: mesosctl app scale {volume.app} 0" if volume.app else "stop its task first"
+            raise RefusedError(
+                f"the volume of {volume.app or volume.id} is in use, and {reason}",
+                where=volume.host,
+                fix="\n  ".join(filter(None, (stop, otherwise))),
+            )
+        return None
+
+    def is_in_use(self, volume: StoredVolume) -> bool:
+        """Agents that give no details name only their tasks, of which any of the same app may use it."""
+        if volume.disk:
+            return bool(volume.used_by)
+        tasks = (task for agent in self.holdings if agent.host == volume.host for task in agent.tasks)
+        return any(task.app == volume.app for task in tasks)
+
+
+class Pauses:
+    """Stops instances for a while. Each returns to its previous state, even if this process is killed."""
+
+    def __init__(self, context: Context) -> None:
+        self._context = context
+        self._returning: list[Resident] = []
+        """The instances that were healthy before their pause, and have not been seen healthy since."""
+
+    @contextmanager
+    def stopped(self, instance: Resident | None, volumes: Sequence[StoredVolume]) -> Iterator[None]:
+        """Keep the instance that has these volumes stopped during the block. An app loses only one at a time."""
+        if instance is None:
+            yield
+            return
+        context, host = self._context, volumes[0].host
+        self.await_return(instance.app)
+        if not instance.stopped:
+            context.events.say(f"Stopping {instance.app} on {host}")
+            context.changing(f"{instance.id} stopped and started", host)
+        with context.apis() as apis, Residents(apis.marathon, WAIT_SECONDS).held(instance.id, context.action) as held:
+            if held.site != instance.site:
+                raise MesosctlError(f"the volumes of {instance.app} have just moved", fix="run this again")
+            for volume in volumes:
+                await_volume(context, volume.id, host)
+            yield
+        if instance.ready:
+            self._returning.append(instance)
+
+    def await_return(self, app: str = "", *, done: str = "") -> None:
+        """Wait until the stopped instances of this app, or of all, are healthy again. An error says what is `done`."""
+        for instance in [instance for instance in self._returning if app in ("", instance.app)]:
+            try:
+                with self._context.apis() as apis:
+                    Residents(apis.marathon, WAIT_SECONDS).wait(instance.id, _has_returned, "healthy again")
+            except MesosctlError as error:
+                fix = "\n  ".join(filter(None, (error.fix, done)))
+                raise MesosctlError(error.what, where=error.where, fix=fix) from None
+            self._context.events.say(f"{instance.app} is running again")
+            self._returning.remove(instance)
+
+
+def _has_returned(instance: Resident) -> bool:
+    """Somebody may have scaled its app down meanwhile."""
+    return instance.ready or instance.suspended

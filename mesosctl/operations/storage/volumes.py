@@ -1,0 +1,226 @@
+"""`volume restore` and `volume purge`: take destroyed persistent volumes out of the agents' trash."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from mesosctl.clients.marathon import absolute
+from mesosctl.clients.trash import Holdings, StoredVolume, id_prefix
+from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import Capability
+from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.context import Context
+from mesosctl.support.text import host_list, plural
+from mesosctl.tasks.mesos.configuration import agent_flags
+
+LIST = "mesosctl volume list shows the trash"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class VolumeRestoration(Plan):
+    entry: StoredVolume
+    volume: StoredVolume | None
+    """The volume that gets the data. None: the next one whose id begins with `claim`."""
+    claim: str = ""
+    app: str = ""
+    """The app or pod that gets the data; "" for another framework."""
+    constraint: str = ""
+    """What the app needs in order to start on the entry's host; "" if there is no other agent."""
+    unclaimed: Sequence[StoredVolume] = ()
+    """Entries that were waiting for the same volume."""
+
+
+@dataclass(kw_only=True)
+class RestoreVolume(Operation[VolumeRestoration, Outcome]):
+    name: str
+    """The id of an entry, or an app with one entry."""
+    to: str = ""
+    """An app or a persistence id; "" for the app that the entry belonged to."""
+    replace: bool = False
+    next_volume: bool = False
+    action = "volume restore"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()  # the agent checks and changes a volume in one step
+
+    def plan(self, context: Context) -> VolumeRestoration:
+        _require_trash(context.cluster)
+        holdings = measured_holdings(context)
+        entry = self._entry(holdings)
+        live = [volume for agent in holdings for volume in agent.volumes]
+        named = [volume for volume in live if volume.id == (self.to or entry.id)]
+        if named:
+            app = named[0].app
+        elif self.to:
+            app = absolute(self.to)
+        else:
+            app = entry.app
+        candidates = named or [volume for volume in live if app and volume.app == app]
+        if self.next_volume or not candidates:
+            has_choice = app and len(context.cluster.with_role(Role.AGENT)) > 1
+            return self._claim(entry, app, holdings, _constraint(context.cluster, entry) if has_choice else "")
+        volume = self._volume(entry, candidates, context.cluster)
+        self._refuse_harm(entry, volume)
+        return VolumeRestoration(question=f"Restore {entry.entry}?", entry=entry, volume=volume, app=app)
+
+    def apply(self, plan: VolumeRestoration, context: Context) -> Outcome:
+        entry = plan.entry
+        with context.apis() as apis:
+            if plan.volume:
+                apis.trash().restore(entry, plan.volume)
+            else:
+                apis.trash().claim(entry, plan.claim)
+        target = plan.volume.id if plan.volume else f"the next volume {plan.claim}"
+        context.changing(f"{entry.id} restored into {target}", entry.host)
+        return Outcome()
+
+    def _entry(self, holdings: Sequence[Holdings]) -> StoredVolume:
+        entries = entries_named(self.name, holdings)
+        if len(entries) > 1:
+            choices = ", ".join(f"{entry.entry} ({entry.container_path} on {entry.host})" for entry in entries)
+            raise RefusedError(
+                f"the trash has {len(entries)} volumes of {self.name}: {choices}", fix=f"specify one by its id; {LIST}"
+            )
+        return entries[0]
+
+    def _claim(self, entry: StoredVolume, app: str, holdings: Sequence[Holdings], constraint: str) -> VolumeRestoration:
+        """Marathon gives each volume a new id. Of another framework, the same id is expected again."""
+        if entry.app and app and "#" not in app:
+            claim = f"{id_prefix(app)}{volume_name(entry)}#"
+        elif self.to:
+            raise RefusedError(
+                f"no agent has a volume of {self.to}", fix="mesosctl volume list -o json shows their ids"
+            )
+        else:
+            claim = entry.id
+        others = [other for agent in holdings for other in agent.trash if other != entry and other.claim == claim]
+        return VolumeRestoration(
+            pending=entry.claim != claim,
+            question=f"Restore {entry.entry}?",
+            entry=entry,
+            volume=None,
+            claim=claim,
+            app=app,
+            constraint=constraint,
+            unclaimed=[other for other in others if (other.host, other.disk) == (entry.host, entry.disk)],
+        )
+
+    def _volume(self, entry: StoredVolume, candidates: Sequence[StoredVolume], cluster: Cluster) -> StoredVolume:
+        """Choose among the volumes of the app: the one with the entry's name, on the entry's disk."""
+        namesakes = [volume for volume in candidates if volume_name(volume) == volume_name(entry)] or candidates
+        nearby = [volume for volume in namesakes if (volume.host, volume.disk) == (entry.host, entry.disk)]
+        if len(nearby) > 1:
+            raise RefusedError(
+                f"{nearby[0].app} has {len(nearby)} volumes there",
+                where=entry.host,
+                fix="name one:" + "".join(f"\n    --to {shlex.quote(volume.id)}" for volume in nearby),
+            )
+        if not nearby:
+            owner, hosts = namesakes[0].app or namesakes[0].id, sorted({volume.host for volume in namesakes})
+            place = "on another disk" if entry.host in hosts else f"on {host_list(hosts, 60)}"
+            raise RefusedError(
+                f"the data cannot leave {entry.disk} on {entry.host}, and {owner} has its volume {place}",
+                fix=f"copy them: `mesosctl volume export {entry.entry} FILE`, then `mesosctl volume import`.\n"
+                "  Or add --next, so that its next volume there gets them. To move the app there, destroy it, and\n"
+                f"  run it again with {_constraint(cluster, entry)}",
+            )
+        return nearby[0]
+
+    def _refuse_harm(self, entry: StoredVolume, volume: StoredVolume) -> None:
+        owner = volume.app or volume.id
+        lacks_consent = not volume.empty and not self.replace
+        consent = "add --replace; its current data will then go to the trash"
+        if volume.used_by:
+            stop = f"mesosctl app scale {owner} 0" if volume.app else "kill it"
+            also = f"\n  It is not empty, so also {consent}" if lacks_consent else ""
+            raise RefusedError(
+                f"the volume of {owner} is in use by {', '.join(volume.used_by)}",
+                where=volume.host,
+                fix=f"stop it first: {stop}{also}",
+            )
+        if lacks_consent:
+            raise RefusedError(f"the volume of {owner} is not empty", where=volume.host, fix=consent)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PurgePlan(Plan):
+    entries: Sequence[StoredVolume]
+
+
+@dataclass
+class PurgeVolumes(Operation[PurgePlan, Outcome]):
+    names: Sequence[str]
+    """Ids of entries, and apps. Empty for the whole trash of the selected hosts."""
+    action = "volume purge"
+
+    def hosts(self, context: Context) -> Sequence[Host]:
+        return ()
+
+    def plan(self, context: Context) -> PurgePlan:
+        _require_trash(context.cluster)
+        holdings = measured_holdings(context)
+        if self.names:
+            entries = list(dict.fromkeys(entry for name in self.names for entry in entries_named(name, holdings)))
+        else:
+            require_reports(holdings)
+            entries = [entry for agent in holdings for entry in agent.trash]
+        question = f"Delete {plural(len(entries), 'volume')} for good?"
+        return PurgePlan(pending=bool(entries), question=question, entries=entries)
+
+    def apply(self, plan: PurgePlan, context: Context) -> Outcome:
+        with context.apis() as apis:
+            for entry in plan.entries:
+                apis.trash().purge(entry)
+                context.changing(f"{entry.id} purged", entry.host)
+        return Outcome()
+
+
+def _require_trash(cluster: Cluster) -> None:
+    if not cluster.can(Capability.TRASH):
+        raise RefusedError(
+            f"the agents of {cluster.mesos_kind.value} have no trash: they delete a destroyed volume immediately",
+            fix="save a volume before you destroy it: mesosctl volume export APP FILE",
+        )
+
+
+def entries_named(name: str, holdings: Sequence[Holdings]) -> list[StoredVolume]:
+    """The entry with this id, or else all entries of this app. Raises MesosctlError if there is none."""
+    trash = [entry for agent in holdings for entry in agent.trash]
+    if by_id := [entry for entry in trash if entry.entry == name]:
+        return by_id
+    require_reports(holdings)
+    if of_app := [entry for entry in trash if entry.id == name or entry.app == absolute(name)]:
+        return of_app
+    keeps = any(agent.retention for agent in holdings)
+    fix = LIST if keeps else "the agents keep no destroyed volumes; set `volume_retention: 7days` for the future"
+    raise MesosctlError(f"the trash has no entry {name}, and no volume of an app {absolute(name)}", fix=fix)
+
+
+def _constraint(cluster: Cluster, entry: StoredVolume) -> str:
+    """What keeps an app on the host of an entry."""
+    return f'"constraints": [["hostname", "IS", "{agent_flags(cluster, cluster.host(entry.host))["hostname"]}"]]'
+
+
+def measured_holdings(context: Context) -> list[Holdings]:
+    """What the selected agents hold."""
+    with context.apis() as apis:
+        return apis.trash().holdings([host for host in context.limit.hosts if host.has(Role.AGENT)], measure=True)
+
+
+def require_reports(holdings: Sequence[Holdings]) -> None:
+    """Raise MesosctlError if an agent is silent: it may hold anything."""
+    if silent := [agent for agent in holdings if agent.error]:
+        assert silent[0].error
+        raise MesosctlError(
+            f"the agent does not report its volumes: {silent[0].error.what}",
+            where=host_list([agent.host for agent in silent], 60),
+            fix="mesosctl doctor says why. To skip it, select the other hosts with --limit",
+        )
+
+
+def volume_name(volume: StoredVolume) -> str:
+    """What tells the volumes of one instance apart."""
+    return volume.id.partition("#")[2].rpartition("#")[0] if volume.app else volume.container_path

@@ -1,0 +1,351 @@
+"""Decides whether Marathon takes an app or a pod: it must be valid, and ask for nothing that would not be done.
+
+What a stored definition already contains is tolerated in its changes. So an app that an earlier release accepted can
+still be scaled, restarted and rolled back.
+"""
+
+from __future__ import annotations
+
+import copy
+import re
+from collections.abc import Callable, Iterator, Mapping
+from functools import cache
+from typing import NamedTuple, TypeVar
+
+import msgspec
+
+from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model.app import App, EnvSecret
+from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
+from mesosctl.shared.marathon_model.field_table import (
+    TABLES,
+    Ignored,
+    Implemented,
+    Kind,
+    OwnRole,
+    RefusedField,
+    Treatment,
+)
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.output import app_json, pod_json
+from mesosctl.shared.marathon_model.pod import Pod
+from mesosctl.shared.marathon_model.secrets import SECRETS_OFF, SECRETS_UNSUPPORTED, secret_violations
+from mesosctl.shared.marathon_model.stated_strategy import with_strategy_noted
+from mesosctl.shared.marathon_model.validation import validate
+from mesosctl.shared.marathon_model.validation_limits import excess
+from mesosctl.shared.marathon_model.validation_pod import validate_pod
+
+Spec = TypeVar("Spec", App, Pod)
+
+COMMENTS = ("_", "#", "/", "$")
+"""Names that begin like this are comments, because JSON has none."""
+_CONTENTS: dict[str, Kind] = {"apps": "app", "pods": "pod", "groups": "group"}
+_ROUTES = ("restart", "tasks", "versions")
+"""The API's paths below an app."""
+_LONGEST_STRING = 2**17 - 1
+"""Bytes of an argument, or of `NAME=value`, that Linux passes to a program."""
+_TOO_LONG = "is longer than the 128 KiB that Linux allows; fetch it as a file"
+_COMMAND_FIELDS = ("cmd", "args", "shell", "argv", "command")
+_SYSTEM_FIELDS = (
+    *_COMMAND_FIELDS,
+    *("user", "executor", "image", "parameters", "containerPath", "hostPath", "mountPath", "host", "uri", "destPath"),
+)
+"""The fields of apps and pods, at any depth, whose texts the agent hands to the operating system."""
+_OUTPUT_FILES = ("stdout", "stderr")
+
+
+class Setup(msgspec.Struct, frozen=True):
+    """The settings of a Marathon that decide which definitions it takes."""
+
+    network_name: str | None = None
+    """`--default_network_name`."""
+    features: tuple[str, ...] = ()
+    role: str = "*"
+    apache_mesos: bool = False
+    """Whether the agents are Apache Mesos', whose own containerizer has images and networks."""
+    reserves: bool = True
+    """Whether it has the role and the principal that persistent volumes need."""
+    secrets: bool = False
+    """Whether it has `--secret_keys`."""
+    limits: ServerLimits = ServerLimits()
+
+
+class StrayField(NamedTuple):
+    path: str
+    """`container.docker.portMappings[0].hostport`."""
+    name: str
+    siblings: tuple[str, ...]
+    """The known fields in its place."""
+    pointer: str
+    """The same place in Marathon's notation."""
+    within: str
+    """The path of its object in the table of fields: `container.docker.portMappings`."""
+    value: object
+
+
+def admit(kind: Kind, raw: object, parse: Callable[[], Spec], setup: Setup, old: RunSpec | None = None) -> Spec:
+    """The app or pod that `parse` makes of `raw`, in place of `old`. Raises InvalidJson, and ValidationError with
+    everything that is wrong."""
+    refused = refusals(kind, raw, setup)
+    try:
+        spec = parse()
+    except (InvalidJson, ValidationError) as error:
+        if not refused:
+            raise
+        places = tuple(violation.path for violation in refused)
+        others = (violation for violation in error.violations if not violation.path.startswith(places))
+        raise ValidationError(*refused, *others) from None
+    if too_large := excess(spec, setup.limits, old):
+        raise ValidationError(*too_large)  # the other checks take more than linear time
+    refused += _impossible(spec, setup)
+    if refused and old is not None:
+        refused = _new(refused, old, setup)
+    features = setup.features
+    invalid = validate_pod(spec, features=features) if isinstance(spec, Pod) else validate(spec, features=features)
+    if invalid or refused:
+        raise ValidationError(*invalid, *refused)
+    return with_strategy_noted(spec, raw, old)
+
+
+def _new(violations: list[Violation], old: RunSpec, setup: Setup) -> list[Violation]:
+    stored = refusals("pod", pod_json(old), setup) if isinstance(old, Pod) else refusals("app", app_json(old), setup)
+    tolerated = {*stored, *_impossible(old, setup)}
+    return [violation for violation in violations if violation not in tolerated]
+
+
+def refusals(kind: Kind, raw: object, setup: Setup) -> list[Violation]:
+    """The fields that the table refuses. Of a group only its own, not those of its contents."""
+    refused = []
+    for steps, value, node in _fields(raw, _tree(kind), ()):
+        match node.treatment if node else None:
+            case RefusedField(message, works) if not _empty(value) and not (works and setup.apache_mesos):
+                refused.append(Violation(_pointer(steps), message))
+            case OwnRole() if value not in (None, "", "*", setup.role):
+                message = f"is {value}, but all apps and pods run in Marathon's role, {setup.role}; remove it"
+                refused.append(Violation(_pointer(steps), f"{message}, or use a Marathon with --mesos_role {value}"))
+    return refused
+
+
+def unknown_fields(kind: Kind, raw: object, prefix: str = "") -> Iterator[StrayField]:
+    """The fields that no release of Marathon has, at any depth, except comments."""
+    for steps, value, node in _fields(raw, _tree(kind), ()):
+        name = str(steps[-1].key)
+        if node is None and not name.startswith(COMMENTS):
+            path = "".join(f"[{step.key}]" if isinstance(step.key, int) else f".{step.key}" for step in steps)
+            yield StrayField(
+                path=prefix + path[1:],
+                name=name,
+                siblings=tuple(steps[-1].parent.children),
+                pointer=f"{_pointer(steps[:-1])}/{name}",
+                within=".".join(step.key for step in steps[:-1] if isinstance(step.key, str)),
+                value=value,
+            )
+    if kind == "group" and isinstance(raw, dict) and prefix.count(".") < 200:
+        for name in ("apps", "groups"):
+            for index, member in enumerate(raw[name] if isinstance(raw.get(name), list) else ()):
+                yield from unknown_fields(_CONTENTS[name], member, f"{prefix}{name}[{index}].")
+
+
+def ignored_fields(kind: Kind, raw: object) -> Iterator[Violation]:
+    """The known fields that the table ignores, each with the reason why that does no harm."""
+    for steps, _, node in _fields(raw, _tree(kind), ()):
+        if node and isinstance(node.treatment, Ignored):
+            yield Violation(_pointer(steps), node.treatment.reason)
+
+
+def without_ignored(kind: Kind, raw: dict[str, object]) -> dict[str, object]:
+    """A copy without the fields that Marathon accepts but does not store, to compare it with a stored definition."""
+    body = copy.deepcopy(raw)
+    for steps, value, node in list(_fields(body, _tree(kind), ())):
+        treatment = node.treatment if node else None
+        if node is None or isinstance(treatment, OwnRole) or (isinstance(treatment, RefusedField) and _empty(value)):
+            owner = steps[-1].owner
+            assert isinstance(owner, dict)
+            owner.pop(steps[-1].key, None)  # with YAML's aliases, it may be in two places
+    return body
+
+
+def reservation_violation(spec: RunSpec) -> Violation:
+    """For a resident app or pod on a Marathon that cannot reserve."""
+    needs = "--mesos_role (other than *) and --mesos_authentication_principal"
+    path = "/volumes" if isinstance(spec, Pod) else "/container/volumes"
+    return Violation(path, f"{spec.id} has persistent volumes: that needs a Marathon with {needs}")
+
+
+# The tables as trees.
+
+
+class _Node:
+    def __init__(self) -> None:
+        self.treatment: Treatment = Implemented()
+        self.children: dict[str, _Node] = {}
+
+
+class _Step(NamedTuple):
+    """A field of an object or an item of a list, with the node of that object or list."""
+
+    key: str | int
+    owner: object
+    parent: _Node
+
+
+@cache
+def _tree(kind: Kind) -> _Node:
+    root = _Node()
+    for path, treatment in TABLES[kind].items():
+        node = root
+        for name in path.split("."):
+            node = node.children.setdefault(name, _Node())
+        node.treatment = treatment
+    return root
+
+
+def _fields(
+    value: object, node: _Node, steps: tuple[_Step, ...]
+) -> Iterator[tuple[tuple[_Step, ...], object, _Node | None]]:
+    """The fields that are not implemented, each with its place and value. The node of an unknown one is None."""
+    if isinstance(value, list) and steps and isinstance(steps[-1].key, str):
+        for index, item in enumerate(value):
+            yield from _fields(item, node, (*steps, _Step(index, value, node)))
+    elif isinstance(value, dict):
+        for name, item in value.items():
+            child = node.children.get(name) or node.children.get("*")
+            if child is None or not isinstance(child.treatment, Implemented):
+                yield (*steps, _Step(name, value, node)), item, child
+            elif child.children and isinstance(item, dict | list):
+                yield from _fields(item, child, (*steps, _Step(name, value, node)))
+
+
+def _pointer(steps: tuple[_Step, ...]) -> str:
+    """A place in Marathon's notation: `/container/volumes(0)/external`, `/env(NAME)/secret`."""
+    return "".join(f"/{step.key}" if step.key in step.parent.children else f"({step.key})" for step in steps)
+
+
+def _empty(value: object, depth: int = 0) -> bool:
+    """Whether a value asks for nothing: it is false, empty, or an object of such values."""
+    if isinstance(value, dict) and depth < 3:
+        return all(_empty(item, depth + 1) for item in value.values())
+    return not value
+
+
+# Values of implemented fields that cannot work.
+
+
+def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+    if spec.secrets and not setup.secrets:
+        yield Violation("/secrets", SECRETS_UNSUPPORTED if setup.apache_mesos else SECRETS_OFF)
+    yield from secret_violations(spec)
+    yield from _unusable_texts(spec)
+    yield from _labels(spec.labels, "/labels")
+    yield from _volumes_on_output(spec)
+    yield from _unoffered_roles(spec, setup)
+    if isinstance(spec, Pod):
+        yield from _impossible_in_pod(spec, setup)
+    else:
+        yield from _impossible_in_app(spec, setup)
+
+
+def _unoffered_roles(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
+    roles = spec.acceptedResourceRoles
+    if roles and not any(role == "*" or f"{setup.role}/".startswith(f"{role}/") for role in roles):
+        path = "/scheduling/placement/acceptedResourceRoles" if isinstance(spec, Pod) else "/acceptedResourceRoles"
+        offered = " or ".join(dict.fromkeys(("*", setup.role)))
+        yield Violation(path, f"this Marathon is never offered resources of {', '.join(roles)}; add {offered}")
+
+
+def _impossible_in_pod(spec: Pod, setup: Setup) -> Iterator[Violation]:
+    yield from _variables(spec.environment, "/environment")
+    for index, container in enumerate(spec.containers):
+        yield from _variables(container.environment, f"/containers({index})/environment")
+        yield from _labels(container.labels, f"/containers({index})/labels")
+    if spec.networks[0].mode != "host" and not setup.apache_mesos:
+        yield Violation("/networks", "pods can only use the host's network; use the mode host, or a Docker app")
+
+
+def _impossible_in_app(spec: App, setup: Setup) -> Iterator[Violation]:
+    yield from _variables(spec.env, "/env")
+    if spec.id.rpartition("/")[2] in _ROUTES:
+        yield Violation("/id", f"must not end with any of {', '.join(_ROUTES)}, which are paths of the API")
+    protocols = [check.protocol for check in spec.healthChecks if re.fullmatch("COMMAND|MESOS_.*", check.protocol)]
+    if len(protocols) > 1 and "COMMAND" in protocols:
+        yield Violation("/healthChecks", "an agent runs one check for a task; keep only one of COMMAND and MESOS_*")
+    if not setup.apache_mesos and not (spec.container and spec.container.type == "DOCKER"):
+        yield from _mesos_container(spec)
+
+
+def _mesos_container(app: App) -> Iterator[Violation]:
+    """The bundled agent runs an image in the Docker engine, and anything else as a process on the host."""
+    docker = app.container.docker if app.container else None
+    if docker is None:
+        if app.network != "host":
+            yield Violation("/networks", "only a container has its own network; use the mode host, or a Docker image")
+        return
+    if docker.privileged:
+        yield Violation("/container/docker/privileged", "is not supported with the type MESOS; use the type DOCKER")
+    if len(app.networks) > 1:
+        yield Violation("/networks", "images run in the Docker engine, where a task joins one network; keep only one")
+    if app.gpus:
+        yield Violation("/gpus", "images run in the Docker engine, where tasks get no GPUs; run it without an image")
+
+
+def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[Violation]:
+    for name, value in variables.items():
+        if "=" in name or "\0" in name:
+            yield Violation(f"{path}({name})", "the name of a variable must not contain = or NUL")
+        elif value == EnvSecret(""):
+            yield Violation(f"{path}({name})", "must be text")
+        elif isinstance(value, str) and "\0" in value:
+            yield Violation(f"{path}({name})", "must not contain NUL; encode it, for example as Base64")
+        elif len(f"{name}={value}".encode(errors="replace")) > _LONGEST_STRING:
+            yield Violation(f"{path}({name})", _TOO_LONG)
+
+
+def _unusable_texts(spec: RunSpec) -> Iterator[Violation]:
+    """Commands, names and paths that Linux would refuse at every launch."""
+    encoded = msgspec.json.encode(spec)
+    if len(encoded) <= _LONGEST_STRING and b"\\u0000" not in encoded:
+        return  # saves the walk for nearly every definition
+    for path, field, text in _system_texts(spec, "", None):
+        if "\0" in text:
+            yield Violation(path, "must not contain NUL, which Linux cannot pass on; remove it")
+        elif field in _COMMAND_FIELDS and len(text.encode()) > _LONGEST_STRING:
+            yield Violation(path, _TOO_LONG)
+
+
+def _system_texts(value: object, path: str, field: str | None) -> Iterator[tuple[str, str, str]]:
+    """Each text in or below one of `_SYSTEM_FIELDS`, after its place and the name of that field."""
+    if isinstance(value, str) and field:
+        yield path, field, value
+    elif isinstance(value, tuple):
+        for index, item in enumerate(value):
+            yield from _system_texts(item, f"{path}({index})", field)
+    elif isinstance(value, msgspec.Struct):
+        for name in value.__struct_fields__:
+            yield from _system_texts(getattr(value, name), f"{path}/{name}", name if name in _SYSTEM_FIELDS else field)
+
+
+def _labels(labels: Mapping[str, str], path: str) -> Iterator[Violation]:
+    for name, value in labels.items():
+        if "\0" in value:
+            yield Violation(f"{path}({name})", "must not contain NUL, because tasks get labels as variables")
+
+
+def _volumes_on_output(spec: RunSpec) -> Iterator[Violation]:
+    """Volumes in the place of the files that take a task's output. Secrets have their own rules for paths."""
+    if isinstance(spec, Pod):
+        secrets = {volume.name for volume in spec.volumes if volume.secret}
+        places = {
+            f"/containers({index})/volumeMounts({position})/mountPath": mount.mountPath
+            for index, container in enumerate(spec.containers)
+            for position, mount in enumerate(container.volumeMounts)
+            if mount.name not in secrets
+        }
+    else:
+        places = {
+            f"/container/volumes({index})/containerPath": volume.containerPath
+            for index, volume in enumerate(spec.volumes)
+            if volume.persistent or volume.hostPath
+        }
+    for path, place in places.items():
+        if place in _OUTPUT_FILES:
+            yield Violation(path, f"{place} is the file with the task's output; choose another name")

@@ -1,0 +1,185 @@
+"""What Marathon says about an app or a pod beyond its definition.
+
+Apache's Marathon sends all of it too, except diagnoses and `AppOverview`.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
+
+
+class _Answer(msgspec.Struct, frozen=True, kw_only=True, rename="camel"):
+    pass
+
+
+class HealthCheckResult(_Answer, frozen=True, kw_only=True):
+    alive: bool = False
+    consecutive_failures: int = 0
+    last_failure_cause: str | None = None
+
+
+class ReadinessCheckResult(_Answer, frozen=True, kw_only=True):
+    name: str = ""
+    task_id: str = ""
+    ready: bool = False
+
+
+class LocalVolume(_Answer, frozen=True, kw_only=True):
+    persistence_id: str = ""
+    container_path: str = ""
+
+
+class AppTask(_Answer, frozen=True, kw_only=True):
+    """A task, or the reservation of an instance that has none: that has volumes, and no `staged_at`."""
+
+    id: str
+    app_id: str = ""
+    state: str = ""
+    host: str = ""
+    agent_id: str = msgspec.field(default="", name="slaveId")
+    ports: tuple[int, ...] = ()
+    version: str = ""
+    staged_at: str | None = None
+    started_at: str | None = None
+    health_check_results: tuple[HealthCheckResult | None, ...] = ()
+    local_volumes: tuple[LocalVolume, ...] = ()
+
+
+class LastTaskFailure(_Answer, frozen=True, kw_only=True):
+    task_id: str = ""
+    state: str = ""
+    message: str | None = None
+    host: str | None = None
+    agent_id: str | None = msgspec.field(default=None, name="slaveId")
+    timestamp: str = ""
+    version: str = ""
+
+
+class DeploymentRef(_Answer, frozen=True, kw_only=True):
+    id: str
+
+
+class VersionTimes(_Answer, frozen=True, kw_only=True):
+    last_config_change_at: str = ""
+    last_scaling_at: str = ""
+
+
+class AppAnswer(_Answer, frozen=True, kw_only=True):
+    """An app of `/v2/apps`, with what `?embed=` adds. Of its definition, only what explains its state."""
+
+    id: str
+    instances: int = 1
+    version: str = ""
+    version_info: VersionTimes | None = None
+    health_checks: tuple[dict[str, object], ...] = ()
+    tasks: tuple[AppTask, ...] = ()
+    deployments: tuple[DeploymentRef, ...] = ()
+    readiness_check_results: tuple[ReadinessCheckResult, ...] = ()
+    last_task_failure: LastTaskFailure | None = None
+    diagnosis: Diagnosis | None = None
+
+
+class ContainerCondition(_Answer, frozen=True, kw_only=True):
+    name: str = ""
+    value: str = ""
+
+
+class ContainerEndpoint(_Answer, frozen=True, kw_only=True):
+    name: str = ""
+    allocated_host_port: int | None = None
+
+
+class ContainerState(_Answer, frozen=True, kw_only=True):
+    name: str = ""
+    status: str = ""
+    """The state of its task."""
+    task_id: str = msgspec.field(default="", name="containerId")
+    conditions: tuple[ContainerCondition, ...] = ()
+    endpoints: tuple[ContainerEndpoint, ...] = ()
+
+
+class PodInstanceState(_Answer, frozen=True, kw_only=True):
+    id: str
+    status: str = ""
+    status_since: str = ""
+    agent_hostname: str = ""
+    agent_id: str = ""
+    spec_reference: str = ""
+    """A path that ends with its version."""
+    containers: tuple[ContainerState, ...] = ()
+
+
+class PodTermination(_Answer, frozen=True, kw_only=True):
+    instance_id: str = msgspec.field(default="", name="instanceID")
+    terminated_at: str = ""
+    message: str = ""
+
+
+class PodAnswer(_Answer, frozen=True, kw_only=True):
+    """`/v2/pods/ID::status`."""
+
+    id: str
+    spec: dict[str, object]
+    status: str = ""
+    instances: tuple[PodInstanceState, ...] = ()
+    termination_history: tuple[PodTermination, ...] = ()
+    diagnosis: Diagnosis | None = None
+
+
+class WarningCode(StrEnum):
+    INGRESS_LABEL = "ingress-label"
+    """A `HAPROXY_` label has no effect."""
+    NO_CERTIFICATE = "no-certificate"
+    ORDER_FAILED = "order-failed"
+    """An ingress host could not get or renew a certificate from the ACME server."""
+    TASKS_UNREACHABLE = "tasks-unreachable"
+    """An ingress host reaches only some of the tasks."""
+    NAME = "name"
+    """A DNS name or a VIP is not served."""
+    OLD_SECRET = "old-secret"
+    SECRET_ROLLED_BACK = "secret-rolled-back"
+    GRACE_EXCEEDED = "grace-exceeded"
+    """Since the last change, a task had to be killed because it did not stop in time."""
+    UNCOVERED_VOLUME = "uncovered-volume"
+    """An app with persistent volumes mounts nothing at a `VOLUME` of its image."""
+
+
+class AppWarning(_Answer, frozen=True, kw_only=True):
+    code: str
+    """A `WarningCode`."""
+    message: str
+    fix: str = ""
+
+
+class InstanceVolume(_Answer, frozen=True, kw_only=True):
+    id: str
+    path: str
+    size: float
+    """In MB."""
+    host: str
+    in_use: bool
+
+
+class InstanceUse(_Answer, frozen=True, kw_only=True):
+    """What an instance uses right now; None for what its agent does not measure."""
+
+    cpus: float | None = None
+    mem_bytes: int | None = None
+    disk_bytes: int | None = None
+
+
+class AppOverview(_Answer, frozen=True, kw_only=True):
+    """`/v2/overview?id=`: how to reach an app or a pod, what it keeps, and all that is wrong with it."""
+
+    diagnosis: Diagnosis
+    """With the URLs. Those that are not served are not repeated among the warnings."""
+    names: tuple[str, ...] = ()
+    """Full DNS names; none unless the cluster has names."""
+    vips: tuple[str, ...] = ()
+    """`name:port`."""
+    volumes: tuple[InstanceVolume, ...] = ()
+    warnings: tuple[AppWarning, ...] = ()

@@ -1,0 +1,95 @@
+"""What a change of an app or a pod does to the things that others rely on: URLs, names, volumes, instances."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from typing import NamedTuple
+
+from mesosctl.shared.marathon_model.answers.verdict import Action, Consequences, GainedAndLost, VolumeChange
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.ingress import IngressFacts, IngressRoute, exposure
+from mesosctl.shared.marathon_model.names import DOMAIN, VIP_DOMAIN, names_of, vip_labels
+from mesosctl.shared.marathon_model.versions import same_config
+from mesosctl.shared.marathon_model.volume_changes import defined_sizes, shown_names
+
+
+class ClusterServices(NamedTuple):
+    """What makes the apps of a cluster reachable."""
+
+    ingress: IngressFacts | None = None
+    has_names: bool = False
+    can_have_names: bool = True
+    """False with the agents of Apache Mesos or Clusterd."""
+
+
+def consequences(
+    before: RunSpec | None, after: RunSpec | None, services: ClusterServices, *, is_restarted: bool = False
+) -> Consequences:
+    """`is_restarted`: its instances are replaced even if the definition stays."""
+    spec = after or before
+    assert spec is not None
+
+    def compared(things: Callable[[RunSpec], Iterable[str]]) -> GainedAndLost:
+        had, has = (dict.fromkeys(things(side) if side else ()) for side in (before, after))
+        gained, lost = (thing for thing in has if thing not in had), (thing for thing in had if thing not in has)
+        return GainedAndLost(tuple(gained), tuple(lost))
+
+    action = action_of(before, after, is_restarted=is_restarted)
+    counts = (before.instances if before else 0, after.instances if after else 0)
+    ingress = services.ingress
+    return Consequences(
+        id=spec.id,
+        kind="app" if isinstance(spec, App) else "pod",
+        action=action,
+        instances_before=counts[0],
+        instances_after=counts[1],
+        restarts=min(counts) if action in ("replace", "restart") else 0,
+        urls=compared(lambda side: _urls(side, ingress)) if ingress else GainedAndLost(),
+        ports=compared(lambda side: _ports(side, ingress)) if ingress else GainedAndLost(),
+        names=compared(_names) if services.has_names else GainedAndLost(),
+        vips=compared(_vips) if services.has_names else GainedAndLost(),
+        volumes=compared(defined_sizes),
+        changed_volumes=tuple(_changed_volumes(before, after)) if before and after else (),
+    )
+
+
+def action_of(before: RunSpec | None, after: RunSpec | None, *, is_restarted: bool = False) -> Action:
+    if before is None:
+        return "create"
+    if after is None:
+        return "destroy"
+    if not same_config(before, after):
+        return "replace"
+    if is_restarted:
+        return "restart"
+    return "none" if before.instances == after.instances else "scale"
+
+
+def _served(spec: RunSpec, ingress: IngressFacts) -> Iterator[IngressRoute]:
+    return filter(ingress.serves, exposure(spec).routes if isinstance(spec, App) else ())
+
+
+def _urls(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
+    for route in _served(spec, ingress):
+        is_public = ingress.is_public(route)
+        yield from (url if is_public else f"{url} (internal networks only)" for url in ingress.urls(route))
+
+
+def _ports(spec: RunSpec, ingress: IngressFacts) -> Iterator[str]:
+    return (str(route.port) for route in _served(spec, ingress) if route.port and ingress.allows(route.port))
+
+
+def _names(spec: RunSpec) -> Iterator[str]:
+    return (f"{name}.{DOMAIN}" for name in names_of(spec))
+
+
+def _vips(spec: RunSpec) -> Iterator[str]:
+    return (f"{vip.name}.{VIP_DOMAIN}:{vip.port}" for vip in vip_labels(spec)[0])
+
+
+def _changed_volumes(before: RunSpec, after: RunSpec) -> Iterator[VolumeChange]:
+    paths, sizes, new_paths = shown_names(before), defined_sizes(before), shown_names(after)
+    for name, size in defined_sizes(after).items():
+        if name in sizes and (size > sizes[name] or new_paths[name] != paths[name]):
+            yield VolumeChange(path_before=paths[name], path=new_paths[name], size_before=sizes[name], size=size)

@@ -1,0 +1,116 @@
+"""Apps with the same `HAPROXY_DEPLOYMENT_GROUP`: which of them share their tasks, and which serves a common name.
+
+A task is never reachable with less protection than its own labels ask for. So each app keeps its own route, and only
+apps whose labels give the same access share their tasks. Marathon and the ingress both decide by this module.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+import msgspec
+
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.ingress import INTERNAL, IngressClaim, IngressRoute, exposure
+
+_replace = msgspec.structs.replace
+
+
+class GroupMember(NamedTuple):
+    route: IngressRoute
+    """With the tasks of all apps that give the same access."""
+    shared: frozenset[IngressClaim] = frozenset()
+    """Its claims that the route of one of those apps serves."""
+    lost: tuple[tuple[IngressClaim, str], ...] = ()
+    """Its claims that an app with other access has, each with that app's id."""
+
+    @property
+    def own_part(self) -> IngressRoute:
+        """The route without the host names and the port that another member serves."""
+        names = {claim.name for claim in (*self.shared, *dict(self.lost))}
+        if not names:
+            return self.route
+        hosts = tuple(host for host in self.route.hosts if f"host name {host}" not in names)
+        return _replace(self.route, hosts=hosts, port=None if f"port {self.route.port}" in names else self.route.port)
+
+
+def access_of(route: IngressRoute) -> dict[str, object]:
+    """Who reaches a route's tasks and how, by the label that decides it."""
+    return {
+        "GROUP": frozenset(route.groups or [INTERNAL]),
+        "AUTH": route.auth,
+        "BACKEND_NETWORK_ALLOWED_ACL": frozenset(route.networks),
+        "VHOST": bool(route.hosts),
+        "PATH": (frozenset(route.paths), route.ignores_case),
+        "HTTP_BACKEND_PROXYPASS_PATH": route.strip_prefix,
+        "REDIRECT_TO_HTTPS": route.redirects,
+        "USE_HSTS": route.hsts,
+        "MODE": route.mode,
+        "BACKEND_PROTOCOL": route.protocol,
+    }
+
+
+def differing_labels(route: IngressRoute, other: IngressRoute) -> str:
+    """Those that give two routes different access, with commas."""
+    ours, theirs = access_of(route), access_of(other)
+    return ", ".join(f"HAPROXY_{route.index}_{end}" for end in ours if ours[end] != theirs[end])
+
+
+def group_names(app: App) -> set[str]:
+    """The deployment groups of an app's ports. This is much quicker than its `exposure`."""
+    return {value.strip() for name, value in app.labels.items() if name.endswith("_DEPLOYMENT_GROUP")}
+
+
+def members(routes: Iterable[IngressRoute]) -> Iterator[GroupMember]:
+    """Each route's standing in its deployment group. A route outside any group is the only member of its own."""
+    groups: dict[object, list[IngressRoute]] = {}
+    for route in routes:
+        if route.deployment_group:
+            groups.setdefault(route.owner, []).append(route)
+        else:
+            yield GroupMember(route)
+    for group in groups.values():
+        yield from _settled(group)
+
+
+def new_rivalries(old: Iterable[App], new: Iterable[App]) -> Iterator[tuple[str, str]]:
+    """The ids of running apps that a change newly leaves without a name or port of their group, with the reason."""
+    known = {frozenset((route.app, rival.app)) for route, _, rival in _rivalries(old)}
+    for route, claim, rival in _rivalries(new):
+        if frozenset((route.app, rival.app)) not in known:
+            labels = differing_labels(route, rival)
+            fix = "give both the same labels in one change, or scale one to 0"
+            yield route.app, f"it shares {claim} with {rival.app}, but they differ in {labels}; {fix}"
+
+
+def _rivalries(apps: Iterable[App]) -> Iterator[tuple[IngressRoute, IngressClaim, IngressRoute]]:
+    running = (app for app in apps if app.instances and group_names(app))
+    routes = {(route.app, route.index): route for app in running for route in exposure(app).routes}
+    for member in members(routes.values()):
+        for claim, rival in member.lost[:1]:
+            yield member.route, claim, routes[rival, member.route.index]
+
+
+def _settled(group: Sequence[IngressRoute]) -> Iterator[GroupMember]:
+    holders: dict[IngressClaim, str] = {}
+    for pool in _pools(group):
+        apps = {route.app for route in pool}
+        upstreams = tuple(upstream for route in pool for upstream in route.upstreams)
+        instances = sum(route.instances for route in pool)
+        publishes_port = all(route.publishes_port for route in pool)
+        for route in pool:
+            held = {claim: holders.setdefault(claim, route.app) for claim in sorted(route.claims)}
+            yield GroupMember(
+                route=_replace(route, upstreams=upstreams, instances=instances, publishes_port=publishes_port),
+                shared=frozenset(claim for claim, holder in held.items() if holder in apps and holder != route.app),
+                lost=tuple((claim, holder) for claim, holder in held.items() if holder not in apps),
+            )
+
+
+def _pools(group: Sequence[IngressRoute]) -> list[list[IngressRoute]]:
+    """The routes that give the same access. Pools with instances come first: an idle app takes nothing from them."""
+    pools: dict[tuple[object, ...], list[IngressRoute]] = {}
+    for route in sorted(group, key=lambda route: route.app):
+        pools.setdefault(tuple(access_of(route).values()), []).append(route)
+    return sorted(pools.values(), key=lambda pool: not any(route.instances for route in pool))

@@ -1,0 +1,195 @@
+"""Turns requested changes into a new tree. Every writing route, the dry run and the toolkit's preview use this."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from enum import Enum, auto
+from functools import cached_property, partial
+from typing import Any, Literal, NamedTuple, Protocol
+
+from mesosctl.shared.marathon_model.admission import Setup, admit
+from mesosctl.shared.marathon_model.answers.verdict import Change, Code
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.app_parser import parse_app, update_app
+from mesosctl.shared.marathon_model.errors import InvalidJson, RefusedEdit, Violation
+from mesosctl.shared.marathon_model.group import (
+    ROOT,
+    Group,
+    RunSpec,
+    absolute,
+    apps,
+    find_group,
+    find_spec,
+    parent,
+    put,
+    put_all,
+    remove_all,
+)
+from mesosctl.shared.marathon_model.group_parser import earlier_version, parse_pod, update_group
+from mesosctl.shared.marathon_model.pod import Pod
+
+
+class Presence(Enum):
+    """What an edit expects of its id."""
+
+    NEW = auto()
+    EXISTING = auto()
+    ANY = auto()
+
+
+class Edit(NamedTuple):
+    """One definition to put, or one id to remove or restart."""
+
+    kind: Literal["app", "pod", "group", "removal", "restart"]
+    id: str
+    """Absolute. Empty if the definition has none."""
+    raw: Any = None
+    presence: Presence = Presence.ANY
+    is_partial: bool = False
+    """Whether an app keeps the fields that the definition leaves out."""
+
+
+class StoredVersions(Protocol):
+    def app_at(self, id: str, version: str) -> App | None: ...
+
+    def group_at(self, id: str, version: str) -> Group | None: ...
+
+
+def id_of(raw: object) -> str:
+    """The absolute id of a definition, or "" if it has none."""
+    id = raw.get("id") if isinstance(raw, dict) else None
+    return absolute(id) if isinstance(id, str) else ""
+
+
+def requests_of(change: Change) -> Iterator[list[Edit]]:
+    """The edits of a change, except those of jobs, grouped and ordered like the requests that make it."""
+    presence = Presence.NEW if change.create_only else Presence.ANY
+    yield from ([Edit("group", id_of(raw), raw)] for raw in change.groups)
+    if change.apps:
+        yield [Edit("app", id_of(raw), raw, presence, change.partial) for raw in change.apps]
+    yield from ([Edit("pod", id_of(raw), raw, presence)] for raw in change.pods)
+    if change.restarts:
+        yield [Edit("restart", absolute(id)) for id in change.restarts]
+    if change.removals:
+        yield [Edit("removal", absolute(id)) for id in change.removals]
+
+
+class TreeDraft:
+    """A tree with the edits of one request, which are all of one kind. An edit that is refused leaves it as it was."""
+
+    def __init__(
+        self, root: Group, setup: Setup, versions: StoredVersions | None = None, max_apps: int | None = None
+    ) -> None:
+        self._root = root
+        self._setup = setup
+        self._versions = versions
+        self._max_apps = max_apps
+        self._waiting: dict[str, RunSpec] = {}
+        """Put into the tree all at once, so that a long list takes linear time."""
+        self._waiting_groups: set[str] = set()
+        self._removed: set[str] = set()
+        """Likewise."""
+        self.written: list[RunSpec] = []
+        """What the edits of apps and pods have made, in their order."""
+
+    @property
+    def tree(self) -> Group:
+        if self._waiting:
+            self._root = put_all(self._root, self._waiting.values())
+            self._waiting, self._waiting_groups = {}, set()
+        if self._removed:
+            self._root = Group() if ROOT in self._removed else remove_all(self._root, self._removed)
+            self._removed = set()
+        return self._root
+
+    def apply(self, edit: Edit) -> None:
+        """Raises ModelError."""
+        match edit.kind:
+            case "app":
+                self._put(self._app(edit), edit.presence)
+            case "pod":
+                self._put(self._pod(edit), edit.presence)
+            case "group":
+                self._root = self._with_group(edit)
+            case "removal" if self._spec(edit.id) or self._is_group(edit.id):
+                self._removed.add(edit.id)
+            case "restart" if isinstance(self._spec(edit.id), App):
+                pass
+            case _:
+                raise _missing("App", edit.id)
+
+    def _app(self, edit: Edit) -> App:
+        raw, old, network = edit.raw, self._spec(edit.id), self._setup.network_name
+        if edit.presence is not Presence.NEW:
+            if set(raw) == {"id", "version"}:
+                return self._earlier_app(edit.id, raw["version"])
+            if isinstance(old, App):
+                update = partial(update_app, old, raw, partial=edit.is_partial, network_name=network)
+                return admit("app", raw, update, self._setup, old)
+        if edit.presence is Presence.EXISTING:
+            raise _missing("App", edit.id)
+        return admit("app", raw, partial(parse_app, raw, network_name=network), self._setup)
+
+    def _pod(self, edit: Edit) -> Pod:
+        present = None if edit.presence is Presence.NEW else self._spec(edit.id)
+        old = present if isinstance(present, Pod) else None
+        parse = partial(parse_pod, edit.raw, network_name=self._setup.network_name, old=old)
+        pod = admit("pod", edit.raw, parse, self._setup, old)
+        if old is None and edit.presence is Presence.EXISTING:
+            raise _missing("Pod", edit.id)
+        return pod
+
+    def _put(self, spec: RunSpec, presence: Presence) -> None:
+        old = self._spec(spec.id)
+        if old is not None and (presence is Presence.NEW or type(old) is not type(spec)):
+            holder = "An app" if isinstance(old, App) else "A pod"
+            raise RefusedEdit(409, Code.ID_TAKEN, f"{holder} with id [{spec.id}] already exists.")
+        if self._is_group(spec.id):
+            raise RefusedEdit(409, Code.ID_TAKEN, f"Group [{spec.id}] already exists.")
+        if old is None and isinstance(spec, App) and self._max_apps is not None:
+            if len(self._app_ids) >= self._max_apps:
+                message = f"This Marathon allows at most {self._max_apps} apps (--max_apps)"
+                raise RefusedEdit(403, Code.OVER_LIMIT, message)
+            self._app_ids.add(spec.id)
+        self._waiting[spec.id] = spec
+        self.written.append(spec)
+        group = parent(spec.id)
+        while group != ROOT:
+            self._waiting_groups.add(group)
+            group = parent(group)
+
+    def _with_group(self, edit: Edit) -> Group:
+        root, id = self.tree, edit.id
+        if not id:
+            raise InvalidJson(Violation("/id", "error.path.missing"))
+        if edit.presence is Presence.NEW and self._is_group(id):
+            raise RefusedEdit(409, Code.ID_TAKEN, f"Group {id} is already created. Use PUT to change this group.")
+        if isinstance(self._spec(id), App):
+            raise RefusedEdit(409, Code.ID_TAKEN, f"An app with the path {id} already exists.")
+        version = earlier_version(edit.raw)
+        if version is None:
+            return update_group(root, id, edit.raw, setup=self._setup)
+        group = self._versions.group_at(id, version) if self._versions else None
+        if group is None:
+            raise RefusedEdit(404, Code.NOT_FOUND, f"Group '{id}' does not exist in version '{version}'")
+        return put(root, group)
+
+    def _earlier_app(self, id: str, version: object) -> App:
+        app = self._versions.app_at(id, version) if self._versions and isinstance(version, str) else None
+        if app is None:
+            raise RefusedEdit(404, Code.NOT_FOUND, f"App '{id}' does not exist in version '{version}'")
+        return app
+
+    def _spec(self, id: str) -> RunSpec | None:
+        return self._waiting.get(id) or find_spec(self._root, id)
+
+    def _is_group(self, id: str) -> bool:
+        return id in self._waiting_groups or find_group(self._root, id) is not None
+
+    @cached_property
+    def _app_ids(self) -> set[str]:
+        return set(apps(self.tree))
+
+
+def _missing(kind: str, id: str) -> RefusedEdit:
+    return RefusedEdit(404, Code.NOT_FOUND, f"{kind} '{id}' does not exist")

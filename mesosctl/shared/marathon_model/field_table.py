@@ -1,0 +1,369 @@
+"""What happens to each field of an app, a pod and a group: none is accepted and then dropped without a reason.
+
+The tables cover Marathon 1.5 to 1.11. A path has dots between fields, passes through lists, and has `*` for names that
+the user chooses. An entry that is not `Implemented` also covers all fields below it. `admission` applies the tables,
+and docs/reference/fields.md is generated from them.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Literal
+
+from mesosctl.shared.limits import InputLimit, LimitUnit
+
+Kind = Literal["app", "pod", "group"]
+
+
+@dataclass(frozen=True, slots=True)
+class Implemented:
+    note: str = ""
+    becomes: str = ""
+    """For a form of earlier releases: the field that it is stored and shown as."""
+
+
+@dataclass(frozen=True, slots=True)
+class ReadOnly:
+    """Marathon adds it when it shows a definition."""
+
+
+@dataclass(frozen=True, slots=True)
+class Ignored:
+    reason: str
+    """Why that does no harm."""
+
+
+@dataclass(frozen=True, slots=True)
+class RefusedField:
+    """Refused unless it is empty or false."""
+
+    message: str
+    """What is missing, and what to do instead."""
+    works_on_apache_mesos: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class OwnRole:
+    """Refused unless it is Marathon's own role, or `*`."""
+
+
+Treatment = Implemented | ReadOnly | Ignored | RefusedField | OwnRole
+Table = dict[str, Treatment]
+
+
+def _implemented(names: str, below: str = "") -> Table:
+    return {f"{below}.{name}" if below else name: Implemented() for name in names.split()}
+
+
+def _older(names: str, below: str, becomes: str) -> Table:
+    return {f"{below}.{name}": Implemented(becomes=f"{becomes}.{name}") for name in names.split()}
+
+
+_SECRETS = Implemented("See [secrets](../secrets.md).")
+LOGIN = RefusedField("logins in definitions are not supported; put the registry's into the inventory's docker.logins")
+_LINUX = RefusedField(
+    "seccomp profiles and IPC modes are not supported; use an app of type DOCKER with the parameters security-opt, ipc "
+    "and shm-size"
+)
+_PROFILE = RefusedField("storage profiles are not supported; choose the disk with type and constraints")
+_LIMIT = Implemented("At least the request, or `unlimited`. Outside Docker it needs cgroups isolation.")
+_GPUS = Implemented("Needs the feature `gpu_resources`.")
+_PERSISTENT = "type size maxSize constraints"
+_MAPPING = "containerPort hostPort labels.* name protocol servicePort networkNames"
+_FETCH = "uri extract executable cache destPath"
+_TIMES = "intervalSeconds timeoutSeconds delaySeconds"
+_HEALTH = f"gracePeriodSeconds maxConsecutiveFailures {_TIMES}"
+_UPGRADE = "minimumHealthCapacity maximumOverCapacity"
+_UNREACHABLE = "inactiveAfterSeconds expungeAfterSeconds"
+
+APP: Table = {
+    **_implemented("id cmd args user executor tty instances cpus mem disk labels.* env.* dependencies"),
+    **_implemented("acceptedResourceRoles constraints killSelection taskKillGracePeriodSeconds"),
+    **_implemented("backoffSeconds backoffFactor"),
+    **_implemented(_UPGRADE, "upgradeStrategy"),
+    **_implemented(_UNREACHABLE, "unreachableStrategy"),
+    **_implemented(_FETCH, "fetch"),
+    **_implemented("name mode labels.*", "networks"),
+    **_implemented("port name protocol labels.*", "portDefinitions"),
+    **_implemented(_MAPPING, "container.portMappings"),
+    **_implemented("image forcePullImage privileged parameters.key parameters.value", "container.docker"),
+    **_implemented("containerPath hostPath mode", "container.volumes"),
+    **_implemented(_PERSISTENT, "container.volumes.persistent"),
+    **_implemented(f"protocol path port portIndex command.value ignoreHttp1xx ipProtocol {_HEALTH}", "healthChecks"),
+    **_implemented(f"http.port http.portIndex http.path tcp.port tcp.portIndex {_TIMES}", "check"),
+    **_implemented("shell argv", "check.exec.command"),
+    **_implemented("name protocol path portName intervalSeconds timeoutSeconds", "readinessChecks"),
+    **_implemented("httpStatusCodesForReady preserveLastResponse", "readinessChecks"),
+    **dict.fromkeys(("healthChecks.host", "readinessChecks.host"), Implemented("The `Host` header of an HTTP check.")),
+    "check.http.scheme": Implemented("Only `HTTP`."),
+    "container.type": Implemented("`MESOS` with a Docker image runs in the Docker engine."),
+    "gpus": _GPUS,
+    "maxLaunchDelaySeconds": Implemented("The default is 3600, as in Marathon 1.5."),
+    "requirePorts": Implemented(
+        "Like `portDefinitions`, only for the host's network; `container.portMappings` is only for other networks. "
+        "As in Marathon, those that do not fit the network are removed."
+    ),
+    "resourceLimits.cpus": _LIMIT,
+    "resourceLimits.mem": _LIMIT,
+    "version": Implemented("Alone in an update, it rolls back to that version. `mesosctl app` leaves it out."),
+    # The forms of earlier releases.
+    "uris": Implemented("Unpacks zip files and compressed tar files, as Marathon 1.5 does.", becomes="fetch"),
+    "ports": Implemented(becomes="portDefinitions"),
+    "container.docker.network": Implemented("Except `NONE`.", becomes="networks.mode"),
+    **_older(_MAPPING, "container.docker.portMappings", "container.portMappings"),
+    "ipAddress.networkName": Implemented(becomes="networks.name"),
+    **_older("labels.*", "ipAddress", "networks"),
+    "ipAddress.discovery.ports.number": Implemented(becomes="container.portMappings.containerPort"),
+    **_older("name protocol labels.*", "ipAddress.discovery.ports", "container.portMappings"),
+    **dict.fromkeys(("versionInfo", "deployments", "readinessCheckResults", "lastTaskFailure"), ReadOnly()),
+    **dict.fromkeys(("tasks", "tasksStaged", "tasksRunning", "tasksHealthy", "tasksUnhealthy"), ReadOnly()),
+    **dict.fromkeys(("taskStats", "tasksStats", "diagnosis"), ReadOnly()),
+    "residency": Ignored("Marathon deprecated it. An app with a persistent volume always waits for its agent."),
+    "role": OwnRole(),
+    **dict.fromkeys(("secrets.*", "secrets.*.source"), _SECRETS),
+    "env.*.secret": _SECRETS,
+    "container.volumes.secret": _SECRETS,
+    "container.docker.pullConfig": LOGIN,
+    "container.docker.credential": LOGIN,
+    "container.linuxInfo": _LINUX,
+    "container.volumes.persistent.profileName": _PROFILE,
+    "container.volumes.external": RefusedField(
+        "external volumes are not supported; use a persistent volume, or mount it on the agents and use hostPath"
+    ),
+    "container.appc": RefusedField("AppC images are not supported; use a Docker image", works_on_apache_mesos=True),
+    "executorResources": RefusedField(
+        "resources for an app's executor are not supported; add them to cpus, mem and disk"
+    ),
+    "ipAddress.groups": RefusedField("network groups are not supported; remove them, and use a firewall"),
+    "storeUrls": RefusedField("the artifact store is not supported; use fetch"),
+}
+
+POD: Table = {
+    **_implemented("id user labels.* environment.* scaling.kind scaling.instances"),
+    **_implemented("cpus mem disk", "executorResources"),
+    **_implemented("name mode labels.*", "networks"),
+    **_implemented("name host", "volumes"),
+    **_implemented(_PERSISTENT, "volumes.persistent"),
+    **_implemented("backoff backoffFactor maxLaunchDelay", "scheduling.backoff"),
+    **_implemented(_UPGRADE, "scheduling.upgrade"),
+    **_implemented(_UNREACHABLE, "scheduling.unreachableStrategy"),
+    **_implemented("killSelection placement.acceptedResourceRoles", "scheduling"),
+    **_implemented("fieldName operator value", "scheduling.placement.constraints"),
+    **_implemented("name user labels.* environment.* lifecycle.killGracePeriodSeconds", "containers"),
+    **_implemented("command.shell command.argv overrideEntrypoint", "containers.exec"),
+    **_implemented("cpus mem disk", "containers.resources"),
+    **_implemented("name containerPort hostPort protocol labels.* networkNames", "containers.endpoints"),
+    **_implemented(f"http.endpoint http.host http.path http.scheme tcp.endpoint {_HEALTH}", "containers.healthCheck"),
+    **_implemented("shell argv", "containers.healthCheck.exec.command"),
+    **_implemented("name mountPath readOnly", "containers.volumeMounts"),
+    **_implemented(_FETCH, "containers.artifacts"),
+    "containers.resources.gpus": _GPUS,
+    "containers.resourceLimits.cpus": _LIMIT,
+    "containers.resourceLimits.mem": _LIMIT,
+    **dict.fromkeys(("version", "versionInfo"), ReadOnly()),
+    "legacySharedCgroups": Ignored(
+        "Containers share their pod's resources, as this field asks, unless one has `resourceLimits`."
+    ),
+    **dict.fromkeys(
+        ("containers.healthCheck.tcp.host", "containers.healthCheck.tcp.path", "containers.healthCheck.tcp.scheme"),
+        Ignored("A TCP check sends no request."),
+    ),
+    "scaling.maxInstances": Ignored("Marathon never scaled a pod by itself, and later releases removed it."),
+    "role": OwnRole(),
+    **dict.fromkeys(("secrets.*", "secrets.*.source"), _SECRETS),
+    "environment.*.secret": _SECRETS,
+    "containers.environment.*.secret": _SECRETS,
+    "volumes.secret": _SECRETS,
+    "volumes.persistent.profileName": _PROFILE,
+    "linuxInfo": _LINUX,
+    "containers.linuxInfo": _LINUX,
+    "containers.image": RefusedField(
+        "images in pods are not supported; run the image as an app, or fetch the program with artifacts",
+        works_on_apache_mesos=True,
+    ),
+    "containers.check": RefusedField("checks of a pod's containers are not supported; use healthCheck"),
+    "containers.tty": RefusedField("terminals in pods are not supported; remove it, or use an app"),
+}
+
+GROUP: Table = {
+    **_implemented("id apps groups dependencies"),
+    "pods": Implemented("`mesosctl app` creates them. `/v2/groups` refuses new and changed pods: use `/v2/pods`."),
+    "scaleBy": Implemented("Only alone, or with `id`."),
+    "version": Implemented("Alone in an update, it rolls back to that version. `mesosctl app` leaves it out."),
+    "enforceRole": RefusedField(
+        "roles of groups are not supported; set it to false, or run one Marathon for each role"
+    ),
+}
+
+TABLES: dict[Kind, Table] = {"app": APP, "pod": POD, "group": GROUP}
+
+
+# Limits. `validation_limits` applies them, and docs/reference/limits.md is generated from them.
+
+INSTANCES = InputLimit("instances", 10_000, LimitUnit.INSTANCES, "Instances of an app or a pod.")
+PORTS = InputLimit("ports", 256, LimitUnit.ITEMS, "Ports of an app, or of all containers of a pod.")
+CONTAINERS = InputLimit("containers", 32, LimitUnit.ITEMS, "Containers of a pod.")
+HEALTH_CHECKS = InputLimit("health_checks", 16, LimitUnit.ITEMS, "Health checks of an app.")
+CHECK_TIMEOUT = InputLimit("check_timeout", 600, LimitUnit.SECONDS, "Timeout of an app's health or readiness check.")
+CONSTRAINTS = InputLimit("constraints", 32, LimitUnit.ITEMS, "Constraints of a definition, or of a volume.")
+VOLUMES = InputLimit("volumes", 100, LimitUnit.ITEMS, "Volumes, or mounts of a container.")
+FETCHES = InputLimit("fetches", 100, LimitUnit.ITEMS, "Files that a task fetches.")
+VARIABLES = InputLimit("variables", 2000, LimitUnit.ITEMS, "Variables in one place.")
+LIST_LENGTH = InputLimit("list_length", 1000, LimitUnit.ITEMS, "Labels, arguments, dependencies and every other list.")
+NAME_LENGTH = InputLimit("name_length", 1024, LimitUnit.CHARACTERS, "A name, also that of a label or a variable.")
+PATH_LENGTH = InputLimit("path_length", 4096, LimitUnit.CHARACTERS, "A path or a URL.")
+PATTERN_LENGTH = InputLimit("pattern_length", 4096, LimitUnit.CHARACTERS, "The value of a constraint.")
+TEXT_LENGTH = InputLimit("text_length", 2**17, LimitUnit.CHARACTERS, "A command, an argument or a value.")
+
+DEFINITION_SIZE = InputLimit(
+    "definition_size",
+    2**20,
+    LimitUnit.BYTES,
+    "An app, a pod or a job, as JSON. The variables and labels of a pod count for each container.",
+)
+VOLUME_NAME = InputLimit(
+    "volume_name",
+    218,
+    LimitUnit.BYTES,
+    "The id and the name of a persistent volume together. With a UUID they name its directory.",
+    is_fixed=True,
+)
+REQUEST_VALUES = InputLimit(
+    "request_values",
+    1_000_000,
+    LimitUnit.ITEMS,
+    "Values in the JSON of one request, counted by its commas and brackets.",
+)
+CHANGE_SIZE = InputLimit(
+    "change_size", 1000, LimitUnit.ITEMS, "Apps and pods that one request creates or changes. Groups count separately."
+)
+TOTAL_APPS = InputLimit("total_apps", 20_000, LimitUnit.ITEMS, "All apps and pods.")
+TOTAL_GROUPS = InputLimit("total_groups", 20_000, LimitUnit.ITEMS, "All groups.")
+TOTAL_INSTANCES = InputLimit("total_instances", 100_000, LimitUnit.INSTANCES, "Instances of all apps and pods.")
+TOTAL_DEPENDENCIES = InputLimit(
+    "total_dependencies", 100_000, LimitUnit.ITEMS, "Pairs of apps of which one waits for the other, also by groups."
+)
+SHORTEST_PATTERN = 32
+"""The characters that a shorter regular expression counts as: each has a fixed cost too."""
+TOTAL_PATTERNS = InputLimit(
+    "total_patterns",
+    100_000,
+    LimitUnit.CHARACTERS,
+    "The different regular expressions of all apps and pods, and those of all jobs. "
+    f"Each counts as at least {SHORTEST_PATTERN} characters.",
+)
+TOTAL_JOBS = InputLimit("total_jobs", 5000, LimitUnit.ITEMS, "All jobs.")
+TOTAL_JOB_RUNS = InputLimit(
+    "total_job_runs", 10_000, LimitUnit.ITEMS, "Active runs of all jobs. A job without one can always start one."
+)
+TOTAL_SECRETS = InputLimit("total_secrets", 5000, LimitUnit.ITEMS, "All secrets.")
+
+LimitTable = dict[InputLimit, str]
+"""The paths that each limit applies to, in a definition as it is stored. The unit says whether a limit is for the
+entries of a list or for each text in it. Names that the user chooses (`*`) have `NAME_LENGTH`."""
+
+
+def _below(parent: str, names: str) -> str:
+    return " ".join(f"{parent}.{name}" for name in names.split())
+
+
+_APP_LIMITS: LimitTable = {
+    INSTANCES: "instances",
+    PORTS: "portDefinitions container.portMappings",
+    HEALTH_CHECKS: "healthChecks readinessChecks",
+    CHECK_TIMEOUT: "healthChecks.timeoutSeconds readinessChecks.timeoutSeconds",
+    CONSTRAINTS: "constraints container.volumes.persistent.constraints",
+    VOLUMES: "container.volumes",
+    FETCHES: "fetch",
+    VARIABLES: "env",
+    LIST_LENGTH: "acceptedResourceRoles args check.exec.command.argv dependencies labels networks networks.labels "
+    "portDefinitions.labels readinessChecks.httpStatusCodesForReady secrets "
+    + _below("container", "appc.labels docker.parameters portMappings.labels portMappings.networkNames")
+    + " container.volumes.external.options",
+    NAME_LENGTH: "id user acceptedResourceRoles constraints.fieldName dependencies env.*.secret networks.name "
+    "healthChecks.host readinessChecks.host "
+    "portDefinitions.name readinessChecks.name readinessChecks.portName secrets.*.source "
+    + _below(
+        "container",
+        "appc.id appc.image docker.image docker.parameters.key docker.pullConfig.secret docker.credential.principal "
+        "docker.credential.secret portMappings.name portMappings.networkNames volumes.secret volumes.external.name "
+        "volumes.external.provider volumes.persistent.constraints.fieldName",
+    ),
+    PATH_LENGTH: "executor check.http.path fetch.uri fetch.destPath healthChecks.path readinessChecks.path "
+    "container.volumes.containerPath container.volumes.hostPath",
+    PATTERN_LENGTH: "constraints.value container.volumes.persistent.constraints.value",
+    TEXT_LENGTH: "cmd args env.* labels.* check.exec.command.shell check.exec.command.argv healthChecks.command.value "
+    "networks.labels.* portDefinitions.labels.* "
+    + _below("container", "appc.labels.* docker.parameters.value portMappings.labels.* volumes.external.options.*"),
+}
+
+_POD_LIMITS: LimitTable = {
+    INSTANCES: "scaling.instances",
+    PORTS: "containers.endpoints",
+    CONTAINERS: "containers",
+    CONSTRAINTS: "scheduling.placement.constraints volumes.persistent.constraints",
+    VOLUMES: "volumes containers.volumeMounts",
+    FETCHES: "containers.artifacts",
+    VARIABLES: "environment containers.environment",
+    LIST_LENGTH: "labels networks networks.labels secrets scheduling.placement.acceptedResourceRoles "
+    + _below(
+        "containers",
+        "labels endpoints.labels endpoints.networkNames endpoints.protocol exec.command.argv "
+        "healthCheck.exec.command.argv image.labels",
+    ),
+    NAME_LENGTH: "id user environment.*.secret networks.name secrets.*.source volumes.name volumes.secret "
+    "volumes.persistent.constraints.fieldName scheduling.placement.acceptedResourceRoles "
+    "scheduling.placement.constraints.fieldName "
+    + _below(
+        "containers",
+        "name user environment.*.secret endpoints.name endpoints.networkNames endpoints.protocol image.id "
+        "healthCheck.http.host healthCheck.tcp.host "
+        "image.pullConfig.secret healthCheck.http.endpoint healthCheck.tcp.endpoint volumeMounts.name",
+    ),
+    PATH_LENGTH: "volumes.host "
+    + _below(
+        "containers",
+        "artifacts.uri artifacts.destPath healthCheck.http.path healthCheck.tcp.path volumeMounts.mountPath",
+    ),
+    PATTERN_LENGTH: "scheduling.placement.constraints.value volumes.persistent.constraints.value",
+    TEXT_LENGTH: "environment.* labels.* networks.labels.* "
+    + _below(
+        "containers",
+        "environment.* labels.* endpoints.labels.* image.labels.* exec.command.shell exec.command.argv "
+        "healthCheck.exec.command.shell healthCheck.exec.command.argv",
+    ),
+}
+
+_JOB_LIMITS: LimitTable = {
+    CONSTRAINTS: "run.placement.constraints",
+    VOLUMES: "run.volumes",
+    FETCHES: "run.artifacts",
+    VARIABLES: "run.env",
+    LIST_LENGTH: "labels schedules " + _below("run", "args docker.parameters networks networks.labels secrets"),
+    NAME_LENGTH: "id schedules.id schedules.cron schedules.timezone "
+    + _below(
+        "run",
+        "user docker.image docker.parameters.key env.*.secret networks.name placement.constraints.attribute "
+        "secrets.*.source ucr.image.id volumes.secret",
+    ),
+    PATH_LENGTH: _below("run", "artifacts.uri artifacts.destPath volumes.containerPath volumes.hostPath"),
+    PATTERN_LENGTH: "run.placement.constraints.value",
+    TEXT_LENGTH: "description labels.* " + _below("run", "cmd args env.* docker.parameters.value networks.labels.*"),
+}
+
+_GROUP_LIMITS: LimitTable = {LIST_LENGTH: "dependencies", NAME_LENGTH: "id dependencies"}
+"""The contents of a group count towards the totals."""
+
+LIMIT_TABLES: dict[str, LimitTable] = {
+    "app": _APP_LIMITS,
+    "pod": _POD_LIMITS,
+    "group": _GROUP_LIMITS,
+    "job": _JOB_LIMITS,
+}
+
+MARATHON_LIMITS: tuple[InputLimit, ...] = (
+    *dict.fromkeys(limit for table in LIMIT_TABLES.values() for limit in table),
+    *(DEFINITION_SIZE, VOLUME_NAME, REQUEST_VALUES, CHANGE_SIZE),
+    *(TOTAL_APPS, TOTAL_GROUPS, TOTAL_INSTANCES, TOTAL_DEPENDENCIES, TOTAL_PATTERNS),
+    *(TOTAL_JOBS, TOTAL_JOB_RUNS, TOTAL_SECRETS),
+)

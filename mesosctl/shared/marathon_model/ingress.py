@@ -1,0 +1,461 @@
+"""How apps are exposed by the ingress: marathon-lb's labels, and the routes that Marathon derives from them.
+
+Values become the configuration of a root process. The patterns below are allow-lists, which Marathon applies to labels
+and the ingress applies again when it decodes a route.
+"""
+
+from __future__ import annotations
+
+import ipaddress
+import re
+from collections.abc import Callable, Iterable, Iterator
+from enum import Enum, auto
+from typing import Annotated, Any, Literal, NamedTuple
+
+import msgspec
+from msgspec import Meta
+
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.pod import Pod
+
+_NAME = r"[a-z0-9](?:[a-z0-9_-]{0,61}[a-z0-9])?"
+HostName = Annotated[str, Meta(pattern=rf"\A{_NAME}(?:\.{_NAME})*\Z", max_length=253)]
+UrlPath = Annotated[str, Meta(pattern=r"\A/[A-Za-z0-9/._~-]{0,200}\Z")]
+Cidr = Annotated[str, Meta(pattern=r"\A[0-9a-f:.]{2,45}/[0-9]{1,3}\Z")]
+Word = Annotated[str, Meta(pattern=r"\A[A-Za-z0-9][A-Za-z0-9._-]{0,62}\Z")]
+PortNumber = Annotated[int, Meta(ge=1, le=65535)]
+BasicAuth = Annotated[
+    str,  # without `rounds=`, with which one app could occupy HAProxy
+    Meta(pattern=r"\A\w[\w .-]{0,62}(?a::\w[\w.@-]{0,62}:\$[156]\$[./0-9A-Za-z]{1,16}\$[./0-9A-Za-z]{22,86})\Z"),
+]
+
+INTERNAL = "internal"
+"""The group of apps that only internal networks may reach. Apps without a group are in it."""
+USUAL_GROUPS = frozenset({"external", INTERNAL})
+
+
+class IngressFacts(msgspec.Struct, frozen=True, kw_only=True):
+    """The settings of an ingress that decide which URLs it gives an app. The defaults stand for unknown ones."""
+
+    public_groups: frozenset[str] = frozenset({"external"})
+    has_https: bool = False
+    http_port: int = 80
+    https_port: int = 443
+    service_ports: tuple[tuple[int, int], ...] = ((1, 65535),)
+    """The first and the last of each range."""
+    private_ports: bool = False
+    """Whether a service port is public only if the port's own labels ask for that."""
+    has_proxies: bool = False
+    """Whether it trusts load balancers in front of it, which may end TLS."""
+    certified: tuple[str, ...] | None = None
+    """The names of its certificates, with wildcards; None if they are unknown, or ordered as needed."""
+    is_reported: bool = False
+    """Whether these are the real settings. If not, the ingress may have groups that are not listed."""
+
+    @property
+    def groups(self) -> frozenset[str]:
+        return self.public_groups | {INTERNAL}
+
+    @property
+    def lacks_https(self) -> bool:
+        """Whether it is known that no client can use HTTPS."""
+        return self.is_reported and not (self.has_https or self.has_proxies)
+
+    def serves(self, route: IngressRoute) -> bool:
+        return not self.groups.isdisjoint(route.groups or [INTERNAL])
+
+    def is_public(self, route: IngressRoute) -> bool:
+        """Whether everybody may reach a route's host names. Otherwise only internal networks may."""
+        return not self.public_groups.isdisjoint(route.groups)
+
+    def has_public_port(self, route: IngressRoute) -> bool:
+        """The same for its service port."""
+        return self.is_public(route) and (route.publishes_port or not self.private_ports)
+
+    def allows(self, port: int) -> bool:
+        return any(first <= port <= last for first, last in self.service_ports)
+
+    def urls(self, route: IngressRoute) -> Iterator[str]:
+        """Those of a route's host names."""
+        scheme, port, usual_port = ("https", self.https_port, 443) if self.has_https else ("http", self.http_port, 80)
+        for host in route.hosts:
+            authority = host if port == usual_port else f"{host}:{port}"
+            for path in route.paths or ["/"]:
+                yield f"{scheme}://{authority}{path}"
+
+
+class Upstream(msgspec.Struct, frozen=True):
+    """A task that can take requests."""
+
+    task: str
+    host: str
+    port: PortNumber
+    state: Literal["ready", "unknown", "unreachable"] = "ready"
+    """`unknown`: its health is; a new leader has no results yet."""
+
+
+class IngressRoute(msgspec.Struct, frozen=True, omit_defaults=True):
+    """One port of an app."""
+
+    app: Annotated[str, Meta(pattern=r"\A/[a-z0-9/.-]+\Z")]
+    index: Annotated[int, Meta(ge=0)]
+    port: PortNumber | None = None
+    groups: tuple[Word, ...] = ()
+    mode: Literal["tcp", "http"] = "tcp"
+    hosts: Annotated[tuple[HostName, ...], Meta(max_length=50)] = ()
+    paths: Annotated[tuple[UrlPath, ...], Meta(max_length=20)] = ()
+    ignores_case: bool = False
+    weight: Annotated[int, Meta(ge=-10000, le=10000)] = 0
+    redirects: bool = False
+    hsts: bool = False
+    balance: Literal["roundrobin", "leastconn", "source", "first", "random"] = "roundrobin"
+    sticky: bool = False
+    auth: BasicAuth | None = None
+    networks: Annotated[tuple[Cidr, ...], Meta(max_length=50)] = ()
+    strip_prefix: UrlPath | None = None
+    location_prefix: UrlPath | None = None
+    deployment_group: Word | None = None
+    timeout: Annotated[int, Meta(ge=1, le=86400)] | None = None
+    """Seconds that a task may be silent."""
+    protocol: Literal["http1", "h2"] = "http1"
+    """Towards tasks. `h2` is HTTP/2 without TLS, which gRPC needs."""
+    publishes_port: bool = False
+    """Whether its labels ask for the service port itself; see `IngressFacts.private_ports`."""
+    checked: bool = False
+    """Whether Marathon's health checks connect to this port, so that HAProxy may do so too."""
+    instances: int = 0
+    upstreams: tuple[Upstream, ...] = ()
+
+    @property
+    def owner(self) -> tuple[str, str | None, int]:
+        """Blue and green versions of an app, in the same Marathon group, count as one."""
+        return (self.app.rpartition("/")[0] if self.deployment_group else self.app, self.deployment_group, self.index)
+
+    @property
+    def claims(self) -> set[IngressClaim]:
+        paths = [path.lower() for path in self.paths] or ["/"]
+        claims = {IngressClaim(f"host name {host}", path) for host in self.hosts for path in paths}
+        return claims | ({IngressClaim(f"port {self.port}")} if self.port else set())
+
+
+class IngressClaim(NamedTuple):
+    """Something that only one app can have."""
+
+    name: str
+    path: str = "/"
+
+    def __str__(self) -> str:
+        return self.name if self.path == "/" else self.name + self.path
+
+
+class LabelFault(Enum):
+    # The label is ignored.
+    NO_SUCH_PORT = auto()
+    UNSUPPORTED = auto()
+    NO_EFFECT = auto()
+    # The port is not served.
+    BAD_VALUE = auto()
+    MAY_RESTRICT = auto()
+    UDP = auto()
+
+
+class LabelProblem(NamedTuple):
+    fault: LabelFault
+    label: str
+    reason: str
+    """Reads on from the label's name."""
+    port_index: int | None = None
+
+    @property
+    def ends_service(self) -> bool:
+        """Whether the port is not served because of it."""
+        return self.fault in (LabelFault.BAD_VALUE, LabelFault.MAY_RESTRICT, LabelFault.UDP)
+
+    @property
+    def sentence(self) -> str:
+        return "UDP is not supported" if self.fault is LabelFault.UDP else f"{shown_label(self.label)} {self.reason}"
+
+    def __str__(self) -> str:
+        return f"port {self.port_index} is not served: {self.sentence}" if self.ends_service else self.sentence
+
+
+class Exposure(NamedTuple):
+    """What an app's labels ask for."""
+
+    routes: tuple[IngressRoute, ...] = ()
+    refused: tuple[IngressRoute, ...] = ()
+    """Routes with a wrong label. They are not served, but keep their names."""
+    label_problems: tuple[LabelProblem, ...] = ()
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        return tuple(map(str, self.label_problems))
+
+
+def _is_true(text: str) -> bool:
+    if text.lower() not in ("true", "t", "yes", "y", "false", "f", "no", "n"):
+        raise ValueError
+    return text[0] in "tTyY"
+
+
+def _words(text: str) -> list[str]:
+    if not (words := text.replace(",", " ").split()):
+        raise ValueError
+    return list(dict.fromkeys(words))
+
+
+def _networks(text: str) -> list[str]:
+    return [str(ipaddress.ip_network(word, strict=False)) for word in _words(text)]
+
+
+def _protocol(text: str) -> str:
+    return {"grpc": "h2", "h2c": "h2", "http2": "h2", "http": "http1"}.get(text.lower(), text.lower())
+
+
+def _login(text: str) -> str:
+    """No password matches a hash that has lost characters."""
+    _, method, _, digest = text.split("$")
+    if len(digest) != {"1": 22, "5": 43, "6": 86}.get(method):
+        raise ValueError
+    return text
+
+
+def _host_names(text: str) -> list[str]:
+    return list(dict.fromkeys(name.removesuffix(".") for name in _words(text.lower())))
+
+
+_BOOLEAN, _PATH = "true or false", "a path of letters, digits and /._~-"
+_LABELS: dict[str, tuple[str, Callable[[str], Any], str]] = {
+    "GROUP": ("groups", lambda text: _words(text) if text else [], "names with commas"),
+    "VHOST": ("hosts", _host_names, "up to 50 host names with commas, without wildcards"),
+    "PORT": ("port", int, "a port"),
+    "PATH": ("paths", lambda text: _words(text.removeprefix("-i ")), "up to 20 paths of letters, digits and /._~-"),
+    "MODE": ("mode", str.lower, "tcp or http"),
+    "BACKEND_WEIGHT": ("weight", int, "a number from -10000 to 10000"),
+    "REDIRECT_TO_HTTPS": ("redirects", _is_true, _BOOLEAN),
+    "USE_HSTS": ("hsts", _is_true, _BOOLEAN),
+    "BALANCE": ("balance", str, "roundrobin, leastconn, source, first or random"),
+    "STICKY": ("sticky", _is_true, _BOOLEAN),
+    "AUTH": ("auth", _login, "REALM:USER:HASH, with a hash from `openssl passwd -6`"),
+    "BACKEND_NETWORK_ALLOWED_ACL": ("networks", _networks, "up to 50 addresses and networks"),
+    "HTTP_BACKEND_PROXYPASS_PATH": ("strip_prefix", str, _PATH),
+    "HTTP_BACKEND_REVPROXY_PATH": ("location_prefix", str, _PATH),
+    "DEPLOYMENT_GROUP": ("deployment_group", str, "a name"),
+    "TIMEOUT": ("timeout", int, "a number of seconds from 1 to 86400"),
+    "BACKEND_PROTOCOL": ("protocol", _protocol, "http1, h2 or grpc, all without TLS"),
+}
+"""By the end of a label's name: the field of the route, how to read the value, and what it must be."""
+PORT_LABELS = (*_LABELS, "ENABLED")
+"""The supported labels of a port, without `HAPROXY_0_`."""
+APP_LABELS = ("GROUP", "DEPLOYMENT_GROUP")
+_IGNORED = "is not supported, and is ignored"
+_OF_SCRIPTS = re.compile(r"HAPROXY_(DEPLOYMENT_\w+|APP_ID)")
+_PROTECTS = re.compile(r"BIND_|SSL_CERT|AUTH|USERLIST|ALLOWED|\b(deny|reject|tarpit|block|silent-drop)\b", re.I)
+"""Unsupported labels that may restrict access. Serving the app without them could expose it."""
+_OF_PORT = re.compile(r"HAPROXY_([0-9]{1,4})_(.*)", re.DOTALL)
+
+
+def has_labels(app: App) -> bool:
+    return any(name.startswith("HAPROXY_") for name in app.labels)
+
+
+def labelled_ports(app: App) -> set[int]:
+    """The ports that an app asks for in place of its service ports."""
+    return {route.port for route in _claimed(app) if route.port} if has_labels(app) else set()
+
+
+def exposure(app: App) -> Exposure:
+    """The routes of an app, without their upstreams."""
+    if app.requirePorts and not has_labels(app):
+        return Exposure()  # its ports are host ports, which several apps may have
+    labels_by_port, problems = _labels_by_port(app)
+    routes, refused = list[IngressRoute](), list[IngressRoute]()
+    service_ports, check_protocols = app.service_ports, _check_protocols(app)
+    for index, (port, labels) in enumerate(zip(app.ports, labels_by_port, strict=True)):
+        switch, of_port = labels.pop("ENABLED", None), list[LabelProblem]()
+        try:
+            if switch and not _is_true(app.labels[switch].strip()):
+                continue
+        except ValueError:
+            of_port.append(LabelProblem(LabelFault.BAD_VALUE, switch or "", f"must be {_BOOLEAN}", index))
+        if "tcp" in port.protocol:
+            fields = _route_fields(app, index, labels, of_port)
+            fields["publishes_port"] = _publishes_port(app, index, labels)
+            route = _route(app, index, service_ports[index], check_protocols.get(index, set()), fields)
+            of_port += _without_effect(route, labels)
+            (refused if any(problem.ends_service for problem in of_port) else routes).append(route)
+        elif labels:
+            last_label = [*labels.values()][-1]
+            of_port.append(LabelProblem(LabelFault.UDP, last_label, "is for a port with UDP only", index))
+        problems += sorted(of_port, key=lambda problem: problem.ends_service)
+    return Exposure(tuple(routes), tuple(refused), tuple(problems))
+
+
+def pod_problems(pod: Pod) -> list[str]:
+    """marathon-lb has no conventions for pods, so their labels have no meaning."""
+    labels = [pod.labels, *(container.labels for container in pod.containers), *(port.labels for port in pod.endpoints)]
+    if any(name.startswith("HAPROXY_") for names in labels for name in names):
+        return ["its HAPROXY_ labels are ignored: the ingress serves apps, not pods"]
+    return []
+
+
+def shown_label(name: str) -> str:
+    return re.sub(r"[^\w.-]", "?", name[:80])
+
+
+def _labels_by_port(app: App) -> tuple[list[dict[str, str]], list[LabelProblem]]:
+    """For each port the names of its labels by their ends, and the problems of labels that belong to no port."""
+    of_app = {end: f"HAPROXY_{end}" for end in APP_LABELS if f"HAPROXY_{end}" in app.labels}
+    by_port, problems = [dict(of_app) for _ in app.ports], []
+    for name in sorted(name for name in app.labels if name.startswith("HAPROXY_")):
+        if match := _OF_PORT.fullmatch(name):
+            if int(match[1]) < len(by_port):
+                by_port[int(match[1])][match[2]] = name
+            else:
+                reason = f"is ignored: the app has no port with the index {match[1]}"
+                problems.append(LabelProblem(LabelFault.NO_SUCH_PORT, name, reason))
+        elif name in of_app.values() and not by_port:
+            problems.append(LabelProblem(LabelFault.NO_EFFECT, name, "is ignored: the app has no port"))
+        elif name not in of_app.values() and not _OF_SCRIPTS.fullmatch(name):
+            problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED))
+    return by_port, problems
+
+
+def _check_protocols(app: App) -> dict[int, set[str]]:
+    """The protocols of the health checks, by the index of their port."""
+    protocols: dict[int, set[str]] = {}
+    for check in app.healthChecks:
+        if check.port is None:
+            protocols.setdefault(check.portIndex or 0, set()).add(check.protocol)
+    return protocols
+
+
+def _route_fields(app: App, index: int, labels: dict[str, str], problems: list[LabelProblem]) -> dict[str, Any]:
+    """The fields of a route that the labels of its port set. Adds to `problems`."""
+    fields: dict[str, Any] = {}
+    for end, name in labels.items():
+        value = app.labels[name].strip()
+        if end in _LABELS:
+            field, parse, expected = _LABELS[end]
+            try:
+                checked = msgspec.convert({"app": "/a", "index": 0, field: parse(value)}, IngressRoute)
+                fields[field] = getattr(checked, field)
+            except (ValueError, msgspec.ValidationError):
+                problems.append(LabelProblem(LabelFault.BAD_VALUE, name, f"must be {expected}", index))
+        elif (end, value) in (("BIND_ADDR", "*"), ("BIND_ADDR", "0.0.0.0")):
+            continue
+        elif _PROTECTS.search(f"{end} {value}"):
+            reason = "is not supported, and may restrict access; remove it"
+            problems.append(LabelProblem(LabelFault.MAY_RESTRICT, name, reason, index))
+        else:
+            problems.append(LabelProblem(LabelFault.UNSUPPORTED, name, _IGNORED, index))
+    if _needs_http(fields) and fields.get("mode") == "tcp":
+        reason = "must be http for host names, paths, passwords and HTTP/2"
+        problems.append(LabelProblem(LabelFault.BAD_VALUE, labels["MODE"], reason, index))
+    if "PATH" in labels:
+        fields["ignores_case"] = app.labels[labels["PATH"]].strip().startswith("-i ")
+    return fields
+
+
+def _needs_http(fields: dict[str, Any]) -> bool:
+    return not fields.keys().isdisjoint({"hosts", "auth", "strip_prefix", "location_prefix", "protocol"})
+
+
+def _publishes_port(app: App, index: int, labels: dict[str, str]) -> bool:
+    """A port with a host name is asked for at that name. `HAPROXY_GROUP` is a port's own label if there is no other."""
+    if "PORT" in labels:
+        return True
+    if "VHOST" in labels or "GROUP" not in labels:
+        return False
+    return labels["GROUP"] == f"HAPROXY_{index}_GROUP" or len(app.ports) == 1
+
+
+def _without_effect(route: IngressRoute, labels: dict[str, str]) -> Iterator[LabelProblem]:
+    """Valid labels that the other labels of their port make pointless."""
+    needing_host_name = {
+        "PATH": route.paths,
+        "BACKEND_WEIGHT": route.weight,
+        "REDIRECT_TO_HTTPS": route.redirects,
+        "USE_HSTS": route.hsts,
+    }
+    for end, is_set in needing_host_name.items():
+        if is_set and end in labels and "VHOST" not in labels:
+            reason = f"is ignored without HAPROXY_{route.index}_VHOST"
+            yield LabelProblem(LabelFault.NO_EFFECT, labels[end], reason, route.index)
+    if route.sticky and route.mode == "tcp":
+        reason = f"is ignored in the mode tcp; set HAPROXY_{route.index}_MODE to http, or _BALANCE to source"
+        yield LabelProblem(LabelFault.NO_EFFECT, labels["STICKY"], reason, route.index)
+    if route.strip_prefix and route.paths and not any(_overlap(route.strip_prefix, path) for path in route.paths):
+        reason = f"is ignored: no path of HAPROXY_{route.index}_PATH begins with it"
+        yield LabelProblem(LabelFault.NO_EFFECT, labels["HTTP_BACKEND_PROXYPASS_PATH"], reason, route.index)
+
+
+def _overlap(prefix: str, other: str) -> bool:
+    """Whether a path can begin with both."""
+    return prefix.lower().startswith(other.lower()) or other.lower().startswith(prefix.lower().rstrip("/"))
+
+
+def _route(app: App, index: int, service_port: int, check_protocols: set[str], fields: dict[str, Any]) -> IngressRoute:
+    defaults: dict[str, Any] = {
+        "port": service_port or None,
+        "mode": "http" if _needs_http(fields) or check_protocols & {"HTTP", "MESOS_HTTP"} else "tcp",
+        "weight": 1 if "paths" in fields else 0,
+        "checked": bool(check_protocols - {"COMMAND"}),
+    }
+    return IngressRoute(app.id, index, instances=app.instances, **defaults | fields)
+
+
+def _claimed(app: App) -> tuple[IngressRoute, ...]:
+    exposed = exposure(app)
+    return exposed.routes + exposed.refused
+
+
+def new_outages(changed: Iterable[tuple[App | None, App]]) -> Iterator[tuple[str, str]]:
+    """The ids of changed apps (old and new) in which a wrong label would end the service of a port, with the reason.
+
+    Other groups than the usual ones may belong to a load balancer that supports more labels.
+    """
+    for old, new in changed:
+        if old and old.labels != new.labels and (after := exposure(new)).refused:
+            served = {route.index for route in exposure(old).routes}
+            ended = {route.index for route in after.refused if USUAL_GROUPS.intersection(route.groups or [INTERNAL])}
+            for problem in after.label_problems:
+                if problem.ends_service and problem.port_index in served and problem.port_index in ended:
+                    yield new.id, problem.sentence
+
+
+def new_conflicts(
+    changed: Iterable[tuple[App | None, App]], apps: Iterable[App], is_own: Callable[[str], bool]
+) -> Iterator[tuple[str, str]]:
+    """The ids of changed apps (old and new) that newly claim what one of `apps` has, with the reason.
+
+    Apps can share a host name by its paths, and a deployment group, only if the caller may change both (`is_own`).
+    """
+    wishes = [wish for old, new in changed for wish in _new_claims(old, new)]
+    if not wishes:
+        return
+    holders: dict[IngressClaim, dict[object, str]] = {}  # the first app of each owner
+    foreign: dict[str, tuple[IngressClaim, str]] = {}
+    for route in (route for app in apps for route in _claimed(app)):
+        for claim in _with_group(route):
+            holders.setdefault(claim, {}).setdefault(route.owner, route.app)
+            if not is_own(route.app):
+                foreign.setdefault(claim.name, (claim, route.app))
+    for claim, route in sorted(wishes, key=lambda wish: wish[0]):
+        rivals = (app for owner, app in holders.get(claim, {}).items() if owner != route.owner and app != route.app)
+        if rival := next(rivals, None):
+            yield route.app, f"{claim} belongs to {rival}"
+        elif claim.name in foreign and foreign[claim.name][1] != route.app:
+            held, holder = foreign[claim.name]
+            yield route.app, f"{held} belongs to {holder}"
+
+
+def _new_claims(old: App | None, new: App) -> Iterator[tuple[IngressClaim, IngressRoute]]:
+    held = {(claim, route.owner) for route in (_claimed(old) if old else ()) for claim in _with_group(route)}
+    for route in _claimed(new):
+        yield from ((claim, route) for claim in _with_group(route) if (claim, route.owner) not in held)
+
+
+def _with_group(route: IngressRoute) -> set[IngressClaim]:
+    parent, group, index = route.owner
+    return route.claims | ({IngressClaim(f"deployment group {parent}/{group}", f":{index}")} if group else set())

@@ -1,0 +1,148 @@
+"""Jobs and their schedules, with the fields of Metronome's API. A job's task is described by an app (`app_form`)."""
+
+from __future__ import annotations
+
+from typing import Any, Literal
+
+import msgspec
+
+from mesosctl.shared.marathon_model.app import App, DockerParameter, EnvSecret, Fetch, Network, SecretSource
+from mesosctl.shared.marathon_model.app_parser import parse_app
+
+ONE_OFF = "MESOSCTL_ONE_OFF"
+"""With this label set to `true`, Marathon removes a job some time after its last run."""
+
+
+class JobDocker(msgspec.Struct, frozen=True):
+    image: str
+    forcePullImage: bool = False
+    privileged: bool = False
+    parameters: tuple[DockerParameter, ...] = ()
+
+
+class UcrImage(msgspec.Struct, frozen=True):
+    id: str
+    kind: Literal["docker", "appc"] = "docker"
+    forcePull: bool = False
+
+
+class Ucr(msgspec.Struct, frozen=True):
+    """An image for the Mesos containerizer."""
+
+    image: UcrImage
+    privileged: bool = False
+
+
+class JobVolume(msgspec.Struct, frozen=True):
+    containerPath: str
+    hostPath: str | None = None
+    mode: Literal["RO", "RW"] | None = None
+    secret: str | None = None
+
+
+class JobConstraint(msgspec.Struct, frozen=True):
+    attribute: str
+    operator: Literal["IS", "EQ", "LIKE", "UNLIKE"]
+    value: str | None = None
+
+
+class JobPlacement(msgspec.Struct, frozen=True):
+    constraints: tuple[JobConstraint, ...] = ()
+
+
+class Restart(msgspec.Struct, frozen=True):
+    policy: Literal["NEVER", "ON_FAILURE"] = "NEVER"
+    activeDeadlineSeconds: int | None = None
+    """For how long after a run's creation a failed task is restarted. None means without limit."""
+
+
+class JobTask(msgspec.Struct, frozen=True):
+    """The field `run` of a job."""
+
+    cpus: float
+    mem: float
+    disk: float = 0.0
+    gpus: int = 0
+    cmd: str | None = None
+    args: tuple[str, ...] | None = None
+    user: str | None = None
+    env: dict[str, str | EnvSecret] = {}
+    secrets: dict[str, SecretSource] = {}
+    artifacts: tuple[Fetch, ...] = ()
+    docker: JobDocker | None = None
+    ucr: Ucr | None = None
+    volumes: tuple[JobVolume, ...] = ()
+    networks: tuple[Network, ...] = ()
+    placement: JobPlacement = JobPlacement()
+    restart: Restart = Restart()
+    maxLaunchDelay: int = 3600
+    """Seconds that a run waits for an offer before it fails."""
+    taskKillGracePeriodSeconds: int | None = None
+
+
+class JobSchedule(msgspec.Struct, frozen=True):
+    id: str
+    cron: str
+    timezone: str = "UTC"
+    startingDeadlineSeconds: int = 900
+    concurrencyPolicy: Literal["ALLOW", "FORBID"] = "ALLOW"
+    enabled: bool = True
+
+
+class JobSpec(msgspec.Struct, frozen=True):
+    id: str
+    run: JobTask
+    description: str = ""
+    labels: dict[str, str] = {}
+    schedules: tuple[JobSchedule, ...] = ()
+    """At most one."""
+
+    @property
+    def schedule(self) -> JobSchedule | None:
+        """The schedule, if there is one and it is enabled."""
+        return next((schedule for schedule in self.schedules if schedule.enabled), None)
+
+
+def job_path(id: str) -> str:
+    """A job's place in the tree of groups: `shop.dump` is `/shop/dump`."""
+    return "/" + id.replace(".", "/")
+
+
+def job_json(value: JobSpec | JobSchedule) -> dict[str, Any]:
+    """As clients read it."""
+    shown: dict[str, Any] = _without_nulls(value)
+    return shown
+
+
+def job_app(job: JobSpec) -> App:
+    """The app whose instance would be this job's task. The job must have been admitted."""
+    return parse_app(app_form(job))
+
+
+def app_form(job: JobSpec) -> dict[str, Any]:
+    """The JSON of that app."""
+    run = _without_nulls(job.run)
+    same = "cpus mem disk gpus cmd args user env secrets networks taskKillGracePeriodSeconds"
+    form = {name: run[name] for name in same.split() if name in run}
+    form |= {"id": job_path(job.id), "labels": job.labels, "fetch": run["artifacts"], "portDefinitions": []}
+    form["constraints"] = [
+        [constraint.attribute, "IS" if constraint.operator == "EQ" else constraint.operator, constraint.value]
+        for constraint in job.run.placement.constraints
+    ]
+    container = {"type": "MESOS", "volumes": run["volumes"], "portMappings": []}
+    if job.run.docker:
+        container |= {"type": "DOCKER", "docker": run["docker"]}
+    elif ucr := job.run.ucr:
+        image = {"image": ucr.image.id, "forcePullImage": ucr.image.forcePull, "privileged": ucr.privileged}
+        container[ucr.image.kind] = image
+    if job.run.docker or job.run.ucr or job.run.volumes or job.run.networks:
+        form["container"] = container
+    return form
+
+
+def _without_nulls(value: object) -> Any:
+    if isinstance(value, msgspec.Struct):
+        value = msgspec.to_builtins(value)
+    if isinstance(value, dict):
+        return {name: _without_nulls(item) for name, item in value.items() if item is not None}
+    return [_without_nulls(item) for item in value] if isinstance(value, list | tuple) else value

@@ -1,0 +1,83 @@
+"""Definitions under which clients would sooner or later find an app without its data."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import cached_property
+from pathlib import PurePosixPath
+
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.app import App, Constraint
+from mesosctl.shared.marathon_model.group import Group, RunSpec, run_specs
+from mesosctl.shared.marathon_model.mistakes.notice import Notice
+from mesosctl.shared.marathon_model.names import vip_labels
+
+_NOT_DATA = ("/dev", "/proc", "/sys", "/run", "/var/run")
+
+
+def host_paths(spec: RunSpec) -> Iterator[Notice]:
+    """The writable directories of the host that an instance leaves behind when it starts on another agent."""
+    if spec.resident or any(map(_names_one_host, spec.constraints)):
+        return
+    for field, path in _writable_paths(spec):
+        is_data = not path.endswith(".sock") and not any(map(PurePosixPath(path).is_relative_to, _NOT_DATA))
+        if path.startswith("/") and is_data:
+            message = f"what is written to {path} stays behind when an instance restarts on another agent"
+            fix = "unless all agents share that path, use a persistent volume or the constraint [hostname, IS, HOST]"
+            yield Notice(Code.UNPINNED_HOST_PATH, field, message, fix)
+
+
+def _writable_paths(spec: RunSpec) -> Iterator[tuple[str, str]]:
+    if isinstance(spec, App):
+        for index, mount in enumerate(spec.volumes):
+            if mount.hostPath and mount.mode == "RW":
+                yield f"/container/volumes({index})/hostPath", mount.hostPath
+        return
+    written = {use.name for container in spec.containers for use in container.volumeMounts if not use.readOnly}
+    for index, volume in enumerate(spec.volumes):
+        if volume.host and volume.name in written:
+            yield f"/volumes({index})/host", volume.host
+
+
+def _names_one_host(constraint: Constraint) -> bool:
+    if constraint.fieldName not in ("hostname", "@hostname") or not constraint.value:
+        return False
+    if constraint.operator == "LIKE":
+        return set(constraint.value.replace("\\.", ".")).isdisjoint("|*+?[{\\")
+    return constraint.operator in ("IS", "CLUSTER")
+
+
+class DataBehindVips:
+    """The VIPs of a tree that lead to persistent volumes. `with_volumes` counts an app's instances that have some."""
+
+    def __init__(self, root: Group, with_volumes: Callable[[RunSpec], int]) -> None:
+        self._root = root
+        self._with_volumes = with_volumes
+
+    def empty_volumes(self, before: RunSpec | None, after: RunSpec) -> Iterator[Notice]:
+        """Those of the VIPs behind which a change puts a new, empty volume."""
+        existing = self._with_volumes(before) if before and before.resident else 0
+        if not after.resident or after.instances <= existing:
+            return
+        for vip in _vips(after):
+            holders = self._holders.get(vip, [])
+            if after.id in holders:
+                message = f"each new instance gets an empty volume, and the VIP {vip} sends it a share of the clients"
+                fix = "unless the instances replicate their data, give each its own app and VIP"
+                yield Notice(Code.EMPTY_VOLUME, "/", message, fix)
+            elif holders:
+                message = f"the VIP {vip} serves the data of {holders[0]}, and would lead to a new, empty volume"
+                fix = f"keep the id {holders[0]}, or choose another VIP; to rename an app, export and import its volume"
+                yield Notice(Code.SPLIT_DATA, "/", message, fix)
+
+    @cached_property
+    def _holders(self) -> dict[str, list[str]]:
+        holders: dict[str, list[str]] = {}
+        for spec in run_specs(self._root).values():
+            for vip in _vips(spec) if spec.resident and self._with_volumes(spec) else ():
+                holders.setdefault(vip, []).append(spec.id)
+        return holders
+
+
+def _vips(spec: RunSpec) -> list[str]:
+    return [f"{vip.name}:{vip.port}" for vip in vip_labels(spec)[0]]

@@ -1,0 +1,106 @@
+"""Fields that are lost when a definition is read. The stored definition cannot tell of them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from mesosctl.shared.marathon_model.admission import StrayField, ignored_fields, unknown_fields
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.field_table import Kind
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
+from mesosctl.shared.marathon_model.mistakes.vocabulary import closest, equivalent
+
+Json = dict[str, Any]
+
+_UNKNOWN = "is not a known field, and is ignored"
+_ADD_NETWORK = "add networks: [{mode: container/bridge}]"
+_COUNTS = ("replicas", "scale", "count")
+
+
+def lost_fields(kind: Kind, raw: Json, spec: RunSpec | None) -> Iterator[Notice]:
+    """`spec` is what became of `raw`; None for a group, and if it was refused."""
+    own = {name: value for name, value in raw.items() if kind != "group" or name not in ("apps", "groups")}
+    yield from (_unknown(kind, field, spec) for field in unknown_fields(kind, own))
+    for ignored in ignored_fields(kind, own):
+        if ignored.path != "/residency":  # Marathon itself writes it into every export
+            yield Notice(Code.NO_EFFECT, ignored.path, f"is ignored. {ignored.message}")
+    if isinstance(spec, App):
+        yield from _on_host_network(raw, spec) if spec.network == "host" else _on_own_network(raw)
+        yield from _health_checks(raw, spec)
+
+
+def _unknown(kind: Kind, field: StrayField, spec: RunSpec | None) -> Notice:
+    meant = equivalent(kind, field.within, field.name)
+    if near := closest(field.name, field.siblings):
+        if meant and meant.field and meant.field in field.siblings:  # periodSeconds only looks like gracePeriodSeconds
+            near = meant.field
+        return Notice(Code.UNKNOWN_FIELD, field.pointer, _UNKNOWN, did_you_mean(near, ""), near, is_typo=True)
+    if meant is None:
+        return Notice(Code.NO_EFFECT, field.pointer, _UNKNOWN, "remove it, or begin its name with _ as a comment")
+    code = Code.NO_EFFECT if _changes_nothing(field, spec) else Code.UNKNOWN_FIELD
+    return Notice(code, field.pointer, _UNKNOWN, meant.advice, meant.field)
+
+
+def _changes_nothing(field: StrayField, spec: RunSpec | None) -> bool:
+    """Whether a field only asks for what happens anyway."""
+    if field.name in _COUNTS:
+        return spec is not None and field.value == spec.instances
+    if field.name in ("restart", "restartPolicy"):
+        return field.value in ("always", "Always", "unless-stopped")
+    return field.value is False or field.value in (None, "", [], {})
+
+
+def _on_host_network(raw: Json, app: App) -> Iterator[Notice]:
+    for field in _mapping_fields(raw):
+        message = "is dropped, because the app uses the host's network: the program would listen on the agent itself"
+        yield Notice(Code.DROPPED_FIELD, field, message, _ADD_NETWORK)
+    if any(raw.get("ports") or ()) and not app.requirePorts and not _mentions_port_variable(app):
+        has_image = bool(app.container and app.container.docker)
+        message = "are ports of the ingress, not of the task, which gets other ports in $PORT0, $PORT1 …"
+        fix = f"use container.portMappings, and {_ADD_NETWORK}" if has_image else "use $PORT0, or set requirePorts"
+        yield Notice(Code.DROPPED_FIELD if has_image else Code.NO_EFFECT, "/ports", message, fix)
+
+
+def _on_own_network(raw: Json) -> Iterator[Notice]:
+    """Exports of Marathon 1.4 repeat the service ports in `ports` and `portDefinitions`, which is harmless."""
+    message, has_mappings = "is only for the host's network, and is dropped", any(_mapping_fields(raw))
+    definitions = raw.get("portDefinitions") or ()
+    for index, port in enumerate(definitions):
+        field = f"/portDefinitions({index})"
+        if port.get("labels") and not any(port["labels"] == other.get("labels") for other in _mappings(raw)):
+            yield Notice(Code.DROPPED_FIELD, f"{field}/labels", message, "move them to container.portMappings")
+        elif port.get("port") and not has_mappings:
+            yield Notice(Code.DROPPED_FIELD, field, message, "use container.portMappings with a containerPort")
+    if any(raw.get("ports") or ()) and not definitions and not has_mappings:
+        yield Notice(Code.DROPPED_FIELD, "/ports", message, "use container.portMappings with a containerPort")
+    if raw.get("requirePorts"):
+        yield Notice(Code.NO_EFFECT, "/requirePorts", message, "for a fixed port, set the mapping's hostPort")
+
+
+def _mapping_fields(raw: Json) -> Iterator[str]:
+    container = raw.get("container") or {}
+    if container.get("portMappings"):
+        yield "/container/portMappings"
+    elif (container.get("docker") or {}).get("portMappings"):
+        yield "/container/docker/portMappings"
+
+
+def _mappings(raw: Json) -> list[Json]:
+    container = raw.get("container") or {}
+    return container.get("portMappings") or (container.get("docker") or {}).get("portMappings") or []
+
+
+def _mentions_port_variable(app: App) -> bool:
+    return any("PORT" in text for text in (app.cmd or "", *app.args, *map(str, app.env.values())))
+
+
+def _health_checks(raw: Json, app: App) -> Iterator[Notice]:
+    for index, (written, check) in enumerate(zip(raw.get("healthChecks") or (), app.healthChecks, strict=False)):
+        field, ignored = f"/healthChecks({index})", f"is ignored by a check with the protocol {check.protocol}"
+        if written.get("command") and check.protocol != "COMMAND":
+            yield Notice(Code.DROPPED_FIELD, f"{field}/command", ignored, "add protocol: COMMAND")
+        if check.path not in (None, "", "/") and "HTTP" not in check.protocol:
+            yield Notice(Code.NO_EFFECT, f"{field}/path", ignored, "remove it, or set protocol: HTTP")

@@ -1,0 +1,282 @@
+"""Labels that ask for a host name, a port of the ingress or a VIP, and would not get it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from itertools import islice
+
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.deployment_groups import differing_labels, group_names
+from mesosctl.shared.marathon_model.group import Group, RunSpec, apps, find_group, parent
+from mesosctl.shared.marathon_model.ingress import (
+    APP_LABELS,
+    PORT_LABELS,
+    USUAL_GROUPS,
+    IngressFacts,
+    IngressRoute,
+    LabelFault,
+    LabelProblem,
+    exposure,
+    pod_problems,
+    shown_label,
+)
+from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
+from mesosctl.shared.marathon_model.mistakes.vocabulary import closest
+from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_faults, vip_labels
+
+_OF_MARATHON_LB = re.compile(
+    r"HAPROXY_[0-9]+_(SSL_CERT|BIND_(ADDR|OPTIONS)|USERLIST_HEAD|(HTTPS?_)?(GROUPED_)?(FRONTEND|BACKEND)_\w+)"
+)
+"""Labels of marathon-lb that the ingress does not support, mostly templates. They are not misspelt."""
+_LABEL = re.compile(r"(?P<prefix>HA[_-]?[A-Z]+?)[_.-]?(?:(?P<index>[0-9]{1,5})[_.-]?|[_.-])(?P<end>[A-Z].*)", re.S)
+_SYNONYMS = {
+    **dict.fromkeys(("HOST", "HOSTS", "HOSTNAME", "DOMAIN", "URL", "VIRTUAL_HOST"), "VHOST"),
+    **dict.fromkeys(("HTTPS", "REDIRECT", "REDIRECT_HTTPS", "SSL_REDIRECT"), "REDIRECT_TO_HTTPS"),
+    **dict.fromkeys(("PROTOCOL", "PROTO", "GRPC", "HTTP2", "H2"), "BACKEND_PROTOCOL"),
+    **dict.fromkeys(("TIMEOUT_SERVER", "SERVER_TIMEOUT", "READ_TIMEOUT"), "TIMEOUT"),
+    "HSTS": "USE_HSTS",
+}
+_VALUES = {
+    "MODE": ("tcp", "http"),
+    "BALANCE": ("roundrobin", "leastconn", "source", "first", "random"),
+    "BACKEND_PROTOCOL": ("http1", "h2", "grpc"),
+}
+_MOST_PARTNERS = 10
+"""Apps of its deployment group with which an app is compared. Usually there is one."""
+_VIP_KEY = re.compile(r"VIP_?[0-9]*", re.I)
+
+
+def ingress_labels(spec: RunSpec, ingress: IngressFacts | None) -> Iterator[Notice]:
+    """Without an ingress, another load balancer may read the labels. Then only their spelling is judged."""
+    if not isinstance(spec, App):
+        if ingress and pod_problems(spec):
+            yield Notice(Code.NOT_SERVED, "/labels", "for the ingress are ignored in a pod", "run it as an app")
+        return
+    exposed = exposure(spec)
+    for problem in exposed.label_problems:
+        yield from _problem(spec, problem, has_ingress=ingress is not None)
+    yield from _unread(spec)
+    for route in exposed.routes:
+        yield from _group(spec, route, ingress)
+        if ingress and ingress.serves(route):
+            yield from _service_port(spec, route, ingress)
+            yield from _https(route, ingress)
+            yield from _uncertified(route, ingress)
+    if ingress:
+        yield from _unpublished(exposed.routes, ingress)
+
+
+def unshared_tasks(spec: RunSpec, root: Group) -> Iterator[Notice]:
+    """Apps of its deployment group with which an app shares no tasks."""
+    if not isinstance(spec, App) or not (names := group_names(spec)):
+        return
+    siblings = (find_group(root, parent(spec.id)) or Group()).apps.values()
+    partners = (app for app in siblings if app.id != spec.id and not names.isdisjoint(group_names(app)))
+    routes = {route.owner: route for route in exposure(spec).routes}
+    for other in (route for app in islice(partners, _MOST_PARTNERS) for route in exposure(app).routes):
+        if other.owner in routes and (labels := differing_labels(routes[other.owner], other)):
+            own = f"HAPROXY_{other.index}_DEPLOYMENT_GROUP"
+            field = _field(own if own in spec.labels else "HAPROXY_DEPLOYMENT_GROUP")
+            message = f"shares no tasks with {other.app}, because they differ in {labels}"
+            yield Notice(Code.NO_EFFECT, field, message, "only the one with instances gets a common name or port")
+
+
+def hidden_paths(spec: RunSpec, root: Group, ingress: IngressFacts) -> Iterator[Notice]:
+    """Paths of other apps whose requests an app gets because of its weight. Its own release would not notice."""
+    if not isinstance(spec, App):
+        return
+    for route in filter(ingress.serves, exposure(spec).routes):
+        if (label := f"HAPROXY_{route.index}_BACKEND_WEIGHT") not in spec.labels:
+            continue
+        for other in filter(ingress.serves, _routes_with_paths(root, route.hosts)):
+            if other.app != spec.id and other.owner != route.owner and (url := _hidden_url(route, other)):
+                message = f"is higher than that of {other.app}, whose requests for {url} would go to this app"
+                yield Notice(Code.NOT_SERVED, _field(label), message, f"remove it, or give {other.app} a higher one")
+
+
+def _routes_with_paths(root: Group, hosts: Sequence[str]) -> Iterator[IngressRoute]:
+    """At least those with one of the host names. Only few apps are worth reading all their labels."""
+    for app in apps(root).values():
+        names = " ".join(value for label, value in app.labels.items() if label.endswith("_VHOST")).lower()
+        if any(host in names for host in hosts):
+            yield from (route for route in exposure(app).routes if route.paths)
+
+
+def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
+    if route.weight <= other.weight:
+        return None
+    folders = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
+    hidden = (path for path in other.paths if f"{path}/".startswith(folders))
+    return next((host + path for path in hidden for host in other.hosts if host in route.hosts), None)
+
+
+def unsupported_vips(spec: RunSpec) -> Iterator[Notice]:
+    """Warnings for a cluster that cannot have VIPs. They are no mistakes, because another program may serve them."""
+    for vip in vip_labels(spec)[0]:
+        message = f"the VIP {vip.path}:{vip.port} will not be served, because VIPs need the bundled runtime"
+        yield Notice(Code.NO_EFFECT, f"{port_field(spec, vip.port_index)}/labels", message)
+
+
+def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
+    for name in spec.labels:
+        if _VIP_KEY.fullmatch(name):
+            fix = "move it to the labels of the port"
+            yield Notice(Code.UNKNOWN_LABEL, _field(name), "gives no VIP, because it is a label of the app", fix)
+    for fault in vip_faults(spec) if has_names else ():
+        field = f"{port_field(spec, fault.port_index)}/labels({shown_label(fault.label)})"
+        yield Notice(Code.NOT_SERVED, field, f"gives no VIP: {fault.reason}")
+    for index, port in enumerate(ports_of(spec)):
+        for name, value in port.labels.items():
+            if not name.upper().startswith("VIP") and re.fullmatch(r"/[\w./-]+:[0-9]+", value):
+                field = f"{port_field(spec, index)}/labels({shown_label(name)})"
+                yield Notice(Code.UNKNOWN_LABEL, field, "gives no VIP", "did you mean VIP_0?", "VIP_0")
+
+
+def _problem(app: App, problem: LabelProblem, *, has_ingress: bool) -> Iterator[Notice]:
+    field, is_theirs = _field(problem.label), _OF_MARATHON_LB.fullmatch(problem.label)
+    if problem.fault is LabelFault.NO_SUCH_PORT:
+        near = _meant_label(app, problem.label)
+        yield Notice(Code.UNKNOWN_LABEL, field, problem.reason, did_you_mean(near, "ports count from 0"), near)
+    elif problem.fault in (LabelFault.UNSUPPORTED, LabelFault.MAY_RESTRICT) and not is_theirs:
+        near = _meant_label(app, problem.label)
+        fix = did_you_mean(near, "docs/ingress.md lists the labels")
+        yield Notice(Code.UNKNOWN_LABEL, field, "is not a known label", fix, near)
+    elif has_ingress and problem.ends_service:
+        near = _meant_value(app, problem)
+        message = f"{problem.reason}, so the port with the index {problem.port_index} would not be served"
+        code = Code.NOT_SERVED if _is_for_usual_group(app, problem.port_index or 0) else Code.NO_EFFECT
+        yield Notice(code, field, message, did_you_mean(near, ""), near)
+    elif has_ingress:
+        yield Notice(Code.NO_EFFECT, field, problem.reason)
+
+
+def _unread(app: App) -> Iterator[Notice]:
+    """Labels for the ingress that it does not even look at: with a misspelt prefix, or in the wrong place."""
+    for name in app.labels:
+        if not name.startswith("HAPROXY_") and (near := _meant_label(app, name)):
+            yield Notice(Code.UNKNOWN_LABEL, _field(name), "is not a known label", did_you_mean(near, ""), near)
+    misplaced = [f"/env({shown_label(name)})" for name in app.env if _is_ingress_label(name)]
+    for index, port in enumerate(app.ports):
+        names = filter(_is_ingress_label, port.labels)
+        misplaced += (f"{port_field(app, index)}/labels({shown_label(name)})" for name in names)
+    for field in misplaced:
+        yield Notice(Code.UNKNOWN_LABEL, field, "is not read by the ingress", "move it to the labels of the app")
+
+
+def _is_ingress_label(name: str) -> bool:
+    match = re.fullmatch(r"HAPROXY_[0-9]+_(\w+)", name)
+    return match[1] in PORT_LABELS if match else name == "HAPROXY_GROUP"
+
+
+def _meant_label(app: App, name: str) -> str | None:
+    match = _LABEL.fullmatch(name[:100].upper().strip())
+    if not match or not closest(match["prefix"], ["HAPROXY"]):
+        return None
+    written = match["end"]
+    end = _SYNONYMS.get(written) or closest(written, PORT_LABELS) or closest(written.partition("_")[2], PORT_LABELS)
+    if end in APP_LABELS and match["index"] is None:
+        return f"HAPROXY_{end}"
+    index = _meant_index(app, int(match["index"] or 0))
+    return f"HAPROXY_{index}_{end}" if end and index is not None else None
+
+
+def _meant_index(app: App, number: int) -> int | None:
+    """People write the port's number in place of its index, or count from 1."""
+    if number < len(app.ports):
+        return number
+    for index, (port, service_port) in enumerate(zip(app.ports, app.service_ports, strict=True)):
+        if number in (getattr(port, "containerPort", None), service_port):
+            return index
+    return len(app.ports) - 1 if len(app.ports) in (1, number) else None
+
+
+def _meant_value(app: App, problem: LabelProblem) -> str | None:
+    value, end = app.labels[problem.label].strip(), problem.label.split("_", 2)[-1]
+    if end == "VHOST":
+        url = re.fullmatch(r"(?:https?://)?([\w.-]+)(?::[0-9]+)?/?", value)
+        return url[1] if url and url[1] != value else None
+    if end == "TIMEOUT":
+        duration = re.fullmatch(r"([0-9]{1,5}) ?(s|m|h)[a-z]*", value) if not value.endswith("ms") else None
+        return str(int(duration[1]) * {"s": 1, "m": 60, "h": 3600}[duration[2]]) if duration else None
+    if end == "PATH":
+        return f"/{value}" if re.fullmatch(r"\w[\w/.-]*", value) else None
+    if end == "BACKEND_PROTOCOL" and value.lower() in ("https", "grpcs"):
+        return None  # not a typo: no valid value means TLS
+    known = _VALUES.get(end, ("true", "false"))
+    near = closest(value, known) or next((word for word in known if sorted(word) == sorted(value.lower())), None)
+    return near if near != value and problem.fault is LabelFault.BAD_VALUE else None
+
+
+def _group_label(app: App, index: int) -> str:
+    own = f"HAPROXY_{index}_GROUP"
+    return own if own in app.labels else "HAPROXY_GROUP"
+
+
+def _is_for_usual_group(app: App, index: int) -> bool:
+    groups = app.labels.get(_group_label(app, index), "").replace(",", " ").split()
+    return not groups or not USUAL_GROUPS.isdisjoint(groups)
+
+
+def _group(app: App, route: IngressRoute, ingress: IngressFacts | None) -> Iterator[Notice]:
+    known = ingress.groups if ingress else USUAL_GROUPS
+    if not route.groups or not known.isdisjoint(route.groups):
+        return
+    field = _field(_group_label(app, route.index))
+    message = f"is {', '.join(route.groups)}, which is not a group of the ingress, so the app would not be served"
+    # A name such as external-2 is more likely that of a second load balancer.
+    misspelt = (group for group in route.groups if not re.fullmatch(rf"({'|'.join(USUAL_GROUPS)})[._-]?\w+", group))
+    if near := next(filter(None, (closest(group, known) for group in misspelt)), None):
+        yield Notice(Code.NOT_SERVED, field, message, did_you_mean(near, ""), near)
+    elif ingress and ingress.is_reported:
+        yield Notice(Code.NOT_SERVED, field, message, f"use {' or '.join(sorted(known))}, or add it to ingress.groups")
+    elif ingress:
+        yield Notice(Code.NO_EFFECT, field, f"is {', '.join(route.groups)}, which the ingress may not have")
+
+
+def _service_port(app: App, route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    label = f"HAPROXY_{route.index}_PORT"
+    if route.port and not ingress.allows(route.port) and (label in app.labels or route.groups):
+        ranges = ", ".join(f"{first}-{last}" if first < last else str(first) for first, last in ingress.service_ports)
+        message = f"asks for port {route.port} of the ingress, which is not in ingress.service_ports ({ranges})"
+        fix = "choose a port in that range, or have it added to the inventory"
+        if label in app.labels:
+            yield Notice(Code.NOT_SERVED, _field(label), message, fix)
+        else:
+            yield Notice(Code.NO_EFFECT if route.hosts else Code.NOT_SERVED, port_field(app, route.index), message, fix)
+
+
+def _https(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    if not (ingress.lacks_https and route.hosts):
+        return
+    fix = "remove it, or give the ingress a certificate"
+    if route.redirects:
+        field = _field(f"HAPROXY_{route.index}_REDIRECT_TO_HTTPS")
+        yield Notice(Code.NOT_SERVED, field, "redirects to HTTPS, but the ingress has no certificate", fix)
+    if route.hsts:
+        field = _field(f"HAPROXY_{route.index}_USE_HSTS")
+        yield Notice(Code.NO_EFFECT, field, "is ignored: the ingress has no certificate", fix)
+
+
+def _uncertified(route: IngressRoute, ingress: IngressFacts) -> Iterator[Notice]:
+    if ingress.certified is None:
+        return
+    for name in route.hosts:
+        is_address = name.replace(".", "").isdigit()
+        if not is_address and {name, f"*.{name.partition('.')[2]}"}.isdisjoint(ingress.certified):
+            message = f"has {name}, which no certificate of the ingress covers, so clients would refuse HTTPS"
+            fix = "add it to ingress.domains, and run bootstrap"
+            yield Notice(Code.NO_EFFECT, _field(f"HAPROXY_{route.index}_VHOST"), message, fix)
+
+
+def _unpublished(routes: Sequence[IngressRoute], ingress: IngressFacts) -> Iterator[Notice]:
+    """A public group for the whole app that leaves all of its ports private."""
+    public = [route for route in routes if ingress.is_public(route)]
+    if public and not any(route.hosts or ingress.has_public_port(route) for route in public):
+        fix = f"give a port a host name, or a group of its own such as HAPROXY_{public[0].index}_GROUP"
+        yield Notice(Code.NO_EFFECT, _field("HAPROXY_GROUP"), "makes none of the app's ports public", fix)
+
+
+def _field(label: str) -> str:
+    return f"/labels({shown_label(label)})"

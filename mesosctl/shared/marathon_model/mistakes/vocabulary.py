@@ -1,0 +1,179 @@
+"""What an unknown name was meant to be: a misspelling, a field in the wrong place, or another tool's word."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from functools import cache
+from typing import NamedTuple
+
+from mesosctl.shared.marathon_model.field_table import TABLES, Implemented, Kind
+
+_SIMILAR = 0.8
+"""From 0 to 1: how similar a name must be to a known one to count as a typing error."""
+_LONGEST_NAME = 200
+
+
+class Equivalent(NamedTuple):
+    field: str | None
+    """None if Marathon has no such field."""
+    how: str = ""
+
+    @property
+    def advice(self) -> str:
+        if self.field is None:
+            return self.how
+        return f"did you mean {self.field}? {self.how}".rstrip()
+
+
+def _same(names: str, field: str | None, how: str = "") -> dict[str, Equivalent]:
+    return {_plain(name): Equivalent(field, how) for name in names.split()}
+
+
+def _plain(name: str) -> str:
+    """Without what `health_check`, `health-check` and `HealthCheck` differ in."""
+    return name[:_LONGEST_NAME].lower().replace("_", "").replace("-", "").strip()
+
+
+_DOCKER_OPTION = "Each is an option of docker run: {key: NAME, value: VALUE}."
+_BRIDGE = "It also needs networks: [{mode: container/bridge}]."
+_OF_ANY_TOOL: dict[str, Equivalent] = {
+    **_same("memory ram mem_limit mem_reservation", "mem", "It is a number of MB."),
+    **_same("cpu cpu_count cpu_shares cpu_quota cores", "cpus", "It is a number of cores, such as 0.5."),
+    **_same("environment envs variables", "env", "It is an object of names and values."),
+    **_same("env_file envFrom", None, "list the variables in env, and keep passwords in secrets"),
+    **_same("command", "cmd", "It is one line for the shell; a list goes into args."),
+    **_same("restart restartPolicy", None, "remove it: an app is always restarted; what runs once is a job"),
+    **_same("build dockerfile", None, "build and push the image first, and set container.docker.image"),
+    **_same("initContainers post_start pre_stop", None, "make it a part of the command, or run it as a job"),
+    **_same("configs configMap configMaps", "secrets", "A secret can be a file."),
+    **_same("imagePullSecrets", None, "put the registry's login into the inventory's docker.logins"),
+    **_same("namespace", None, "make it a part of the id, as in /shop/web"),
+    **_same("spec template metadata apiVersion services", None, "translate the file; docs/migrating.md has a table"),
+}
+_OF_APPS: dict[str, Equivalent] = {
+    **_OF_ANY_TOOL,
+    **_same("replicas replicaCount scale count", "instances"),
+    **_same("deploy", None, "set instances, cpus, mem and constraints at the top of the definition"),
+    **_same("resources requests limits", None, "set cpus and mem (in MB); a higher limit goes into resourceLimits"),
+    **_same("entrypoint", "cmd", "It replaces the image's entry point, and is run by a shell."),
+    **_same("port expose", "container.portMappings", _BRIDGE),
+    **_same("volume volumeMounts mounts volumes_from volumeClaimTemplates storage", "container.volumes"),
+    **_same("depends_on links needs", "dependencies"),
+    **_same("livenessProbe startupProbe health", "healthChecks"),
+    **_same("readinessProbe", "readinessChecks"),
+    **_same("network_mode hostNetwork", "networks"),
+    **_same("nodeSelector nodeName affinity placement tolerations topologySpreadConstraints", "constraints"),
+    **_same("strategy update_config updateStrategy", "upgradeStrategy"),
+    **_same("stop_grace_period terminationGracePeriodSeconds", "taskKillGracePeriodSeconds"),
+    **_same("pull_policy imagePullPolicy", "container.docker.forcePullImage"),
+    **_same("securityContext runAsUser", "user"),
+    **_same("host hosts domain ingress vhost", "labels.HAPROXY_0_VHOST", "It also needs HAPROXY_GROUP: external."),
+    **_same("schedule schedules cron run", None, "this is a field of a job; use mesosctl job apply"),
+    **_same(
+        "working_dir workdir hostname cap_add cap_drop devices dns dns_search extra_hosts init ipc logging pid "
+        "read_only security_opt shm_size stop_signal sysctls tmpfs ulimits",
+        "container.docker.parameters",
+        _DOCKER_OPTION,
+    ),
+}
+_OF_PORTS = {
+    **_same("port target targetPort", "containerPort"),
+    **_same("published nodePort", "hostPort", "For a port of the ingress, set servicePort."),
+}
+_OF_PARTS_OF_APPS: dict[str, dict[str, Equivalent]] = {
+    "container.portMappings": _OF_PORTS,
+    "container.docker.portMappings": _OF_PORTS,
+    "portDefinitions": _same("containerPort hostPort target targetPort", "container.portMappings", _BRIDGE),
+    "container.docker": {
+        **_same("tag", "image", "The tag is a part of it, as in nginx:1.27."),
+        **_same("ports", "container.portMappings", _BRIDGE),
+    },
+    "container": _same("ports", "portMappings", _BRIDGE),
+    "container.volumes": {
+        **_same("mountPath target", "containerPath"),
+        **_same("source subPath", "hostPath"),
+        **_same("readOnly", "mode", "It is RO or RW."),
+        **_same("persistentVolumeClaim", "persistent"),
+    },
+    "healthChecks": {
+        **_same("test exec cmd", "command.value", "It also needs protocol: COMMAND."),
+        **_same("httpGet url", "path"),
+        **_same("tcpSocket type", "protocol"),
+        **_same("interval periodSeconds", "intervalSeconds"),
+        **_same("timeout", "timeoutSeconds"),
+        **_same("retries failureThreshold", "maxConsecutiveFailures"),
+        **_same("start_period initialDelaySeconds", "gracePeriodSeconds"),
+    },
+    "upgradeStrategy": {
+        **_same("maxSurge", "maximumOverCapacity", "It is a fraction of instances."),
+        **_same("maxUnavailable", "minimumHealthCapacity", "It is the fraction of instances that must stay."),
+    },
+    "fetch": _same("url", "uri"),
+}
+_OF_PODS: dict[str, Equivalent] = {
+    **_OF_ANY_TOOL,
+    **_same("replicas count", "scaling.instances"),
+    **_same("env", "environment"),
+    **_same("command cmd args entrypoint", "exec.command", "It belongs to a container, and has shell or argv."),
+    **_same("ports portMappings", "endpoints", "They belong to a container."),
+    **_same("livenessProbe readinessProbe healthChecks", "healthCheck", "It belongs to a container."),
+    **_same("limits", "resourceLimits"),
+    **_same("nodeSelector affinity", "scheduling.placement.constraints"),
+    **_same("dependencies depends_on", None, "a pod has none; give them to its group"),
+}
+_OF_JOBS: dict[str, Equivalent] = {
+    **_OF_ANY_TOOL,
+    **_same("image container", "run.docker.image"),
+    **_same("schedule cron", "schedules", "It is a list: [{id: nightly, cron: '0 3 * * *'}]."),
+    **_same("restartPolicy backoffLimit", "run.restart"),
+    **_same("fetch uris", "run.artifacts"),
+    **_same("suspend", "enabled", "It belongs to the schedule."),
+}
+_DESCRIPTIVE = frozenset({"name", "id", "version", "kind"})
+"""Known elsewhere, but people also write them as notes."""
+
+
+def closest(name: str, known: Iterable[str]) -> str | None:
+    """The known name of which this one is probably a misspelling."""
+    import difflib  # a definition without a mistake is read without it
+
+    by_plain_form = {_plain(candidate): candidate for candidate in known}
+    near = difflib.get_close_matches(_plain(name), by_plain_form, 1, _SIMILAR)
+    return by_plain_form[near[0]] if near else None
+
+
+def equivalent(kind: Kind, within: str, name: str) -> Equivalent | None:
+    """What does the job of a field of Compose or Kubernetes, or where a misplaced field of Marathon belongs."""
+    plain = _plain(name)
+    if kind == "app" and plain in _OF_PARTS_OF_APPS.get(within, ()):
+        return _OF_PARTS_OF_APPS[within][plain]
+    foreign = _OF_PODS if kind == "pod" else _OF_APPS
+    if kind == "group":
+        is_of_app = plain in foreign or plain in _places("app")
+        return Equivalent(None, "a group passes nothing on to its apps; set it in each") if is_of_app else None
+    if plain in foreign:
+        return foreign[plain]
+    place = _places(kind).get(plain)
+    return Equivalent(place) if place else None
+
+
+def job_field_advice(name: str, siblings: Iterable[str]) -> str:
+    """What to write in place of an unknown field of a job."""
+    if near := closest(name, siblings):
+        return Equivalent(near).advice
+    meant = _OF_JOBS.get(_plain(name))
+    return meant.advice if meant else ""
+
+
+@cache
+def _places(kind: Kind) -> dict[str, str]:
+    """The shortest path of each field in its present form, by its plain name."""
+    places: dict[str, str] = {}
+    for path, treatment in TABLES[kind].items():
+        if isinstance(treatment, Implemented) and not treatment.becomes:
+            steps = path.partition(".*")[0].split(".")
+            for depth, name in enumerate(steps, 1):
+                known = places.get(_plain(name))
+                if name not in _DESCRIPTIVE and (known is None or known.count(".") >= depth):
+                    places[_plain(name)] = ".".join(steps[:depth])
+    return places

@@ -1,0 +1,40 @@
+"""Refuses a change that takes what another app is reached by. `is_own` says which ids the caller may change."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from mesosctl.shared.marathon_model.answers.verdict import Code
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.deployment_groups import group_names, new_rivalries
+from mesosctl.shared.marathon_model.errors import Violation
+from mesosctl.shared.marathon_model.group import Group, apps, run_specs, touched
+from mesosctl.shared.marathon_model.ingress import new_conflicts, new_outages
+from mesosctl.shared.marathon_model.names import taken_names
+
+
+def ingress_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool], has_ingress: bool) -> list[Violation]:
+    """Host names and service ports of other apps, and wrong labels that would take an app off the ingress."""
+    changed = [
+        (before if isinstance(before, App) else None, after)
+        for before, after in touched(old, new).values()
+        if isinstance(after, App)
+    ]
+    taken = dict.fromkeys(new_conflicts(changed, apps(new).values(), is_own))
+    outages = dict.fromkeys(new_outages(changed) if has_ingress else ())
+    if has_ingress and any(group_names(app) for _, app in changed):
+        taken |= dict.fromkeys(new_rivalries(apps(old).values(), apps(new).values()))
+    return [
+        Violation("/labels", f"{id} cannot be exposed: {reason}", code, id=id)
+        for code, reasons in ((Code.NAME_TAKEN, taken), (Code.INVALID, outages))
+        for id, reason in reasons
+    ]
+
+
+def dns_conflicts(old: Group, new: Group, *, is_own: Callable[[str], bool]) -> list[Violation]:
+    """DNS names and VIPs of other apps."""
+    changed = [(before, after) for before, after in touched(old, new).values() if after is not None]
+    return [
+        Violation("/id", f"{id} cannot have the name {name}: it belongs to {holder}", Code.NAME_TAKEN, id=id)
+        for id, name, holder in dict.fromkeys(taken_names(changed, run_specs(new).values(), is_own))
+    ]

@@ -1,0 +1,90 @@
+"""The verdict on a change, as far as it can be given without the server.
+
+It is for Marathons without a dry run: Apache's, and our releases before 0.4. It knows nothing of the caller's rights,
+of secrets and of running deployments.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from typing import Any
+
+from mesosctl.shared.marathon_model.admission import Setup, reservation_violation
+from mesosctl.shared.marathon_model.answers.verdict import Change, Verdict
+from mesosctl.shared.marathon_model.app import App
+from mesosctl.shared.marathon_model.app_parser import parse_app
+from mesosctl.shared.marathon_model.consequences import ClusterServices
+from mesosctl.shared.marathon_model.edits import TreeDraft, requests_of
+from mesosctl.shared.marathon_model.errors import ModelError, ValidationError, Violation
+from mesosctl.shared.marathon_model.group import ROOT, Group, RunSpec, find_group, find_spec, put_all, touched
+from mesosctl.shared.marathon_model.group_parser import parse_pod
+from mesosctl.shared.marathon_model.job_admission import admit_job
+from mesosctl.shared.marathon_model.name_conflicts import dns_conflicts, ingress_conflicts
+from mesosctl.shared.marathon_model.review import ChangeReview
+from mesosctl.shared.marathon_model.service_ports import keep_service_ports
+from mesosctl.shared.marathon_model.validation import validate_group
+
+_LENIENT = Setup("default", ("gpu_resources",), apache_mesos=True, secrets=True)
+_NO_SERVICES = ClusterServices()
+
+
+def preview(
+    change: Change,
+    stored: Iterable[dict[str, Any]],
+    setup: Setup | None = None,
+    services: ClusterServices = _NO_SERVICES,
+) -> Verdict:
+    """`stored` are the apps and pods as Marathon shows them.
+
+    `setup` is None for Apache's Marathon, whose rules are not ours: then nothing is refused, and a definition that our
+    model does not take is only checked for unknown fields.
+    """
+    review = ChangeReview(services)
+    old = root = put_all(Group(), _readable(stored))
+    for edits in requests_of(change):
+        draft = TreeDraft(root, setup or _LENIENT)
+        # Empty groups are not among `stored`.
+        review.apply(draft, (edit for edit in edits if edit.kind != "removal" or _exists(root, edit.id)))
+        new = _with_kept_ports(root, draft.tree)
+        if setup and (violations := list(_tree_violations(root, new, setup, services))):
+            review.refuse(ValidationError(*violations), edits[0].id if len(edits) == 1 else "")
+        root = new
+    for raw in change.jobs:
+        try:
+            review.compare_job(None, admit_job(raw, setup or _LENIENT))
+        except ModelError as error:
+            review.refuse(error, str(raw.get("id", "")), raw)
+    if setup is None:
+        review.refusals.clear()
+    review.compare(old, root, change.restarts)
+    return review.verdict()
+
+
+def _exists(root: Group, id: str) -> bool:
+    return bool(find_spec(root, id) or find_group(root, id))
+
+
+def _readable(stored: Iterable[dict[str, Any]]) -> Iterator[RunSpec]:
+    """A later Marathon may have definitions that the model cannot read."""
+    for raw in stored:
+        if raw.get("id") != ROOT and not raw.keys() & {"apps", "groups"}:
+            with suppress(ModelError):
+                yield parse_pod(raw) if "containers" in raw else parse_app(raw)
+
+
+def _with_kept_ports(old: Group, new: Group) -> Group:
+    pairs = touched(old, new).values()
+    kept = [keep_service_ports(was, app) for was, app in pairs if isinstance(was, App) and isinstance(app, App)]
+    return put_all(new, kept)
+
+
+def _tree_violations(old: Group, new: Group, setup: Setup, services: ClusterServices) -> Iterator[Violation]:
+    if services.ingress:
+        yield from ingress_conflicts(old, new, is_own=lambda _: True, has_ingress=True)
+    if services.has_names:
+        yield from dns_conflicts(old, new, is_own=lambda _: True)
+    yield from validate_group(new, old)
+    for _, spec in touched(old, new).values():
+        if spec and spec.resident and not setup.reserves:
+            yield reservation_violation(spec)

@@ -1,0 +1,132 @@
+"""The names of secrets, and which definitions may refer to them. Values are the runtime's business.
+
+The syntax is that of Marathon's docs/secrets.md: `secrets` gives each `source` a local name, which variables and
+volumes use.
+"""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from mesosctl.shared.marathon_model.app import App, EnvSecret
+from mesosctl.shared.marathon_model.errors import Violation
+from mesosctl.shared.marathon_model.group import RunSpec, parent, well_formed
+from mesosctl.shared.marathon_model.pod import Pod
+
+MAX_SECRET_BYTES = 64 * 1024
+"""Every launch carries the value, and it fits into a variable."""
+SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
+SECRETS_UNSUPPORTED = "secrets are turned off; marathon.secrets turns them on, but not with Apache Mesos or Clusterd"
+_LONGEST_NAME = 255
+_LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
+_OUTPUT = re.compile(r"std(out|err)([./]|$)")
+"""The task's output and its rotated copies, which every login may read."""
+
+
+class SecretUse(NamedTuple):
+    """A variable or a volume that takes its content from a secret."""
+
+    path: str
+    local_name: str
+    is_variable: bool
+
+
+def secret_name(source: str) -> str:
+    """The name in the store, which has no leading slash."""
+    return source.removeprefix("/")
+
+
+def secret_group(source: str) -> str:
+    """The group that a secret belongs to: `/shop` for `shop/db-password`."""
+    return parent(f"/{secret_name(source)}")
+
+
+def secret_name_problem(source: str) -> str | None:
+    *groups, last = secret_name(source).split("/")
+    if len(secret_name(source)) > _LONGEST_NAME:
+        return f"may have at most {_LONGEST_NAME} characters"
+    if not _LAST_PART.fullmatch(last) or not all(group.strip(".") and well_formed(f"/{group}") for group in groups):
+        return "must look like shop/db-password: the id of a group, then a name of letters, digits and . _ -"
+    return None
+
+
+def may_use_secret(id: str, source: str) -> bool:
+    """Whether the secret's group is this id or a group above it."""
+    return f"{id}/".startswith(secret_group(source).rstrip("/") + "/")
+
+
+def secret_sources(spec: RunSpec) -> Iterator[tuple[str, str]]:
+    """The place of each source in a definition, with its name in the store."""
+    return ((f"/secrets({local})/source", secret_name(secret.source)) for local, secret in spec.secrets.items())
+
+
+def secret_uses(spec: RunSpec) -> Iterator[SecretUse]:
+    if isinstance(spec, Pod):
+        yield from _variables(spec.environment, "/environment")
+        for index, container in enumerate(spec.containers):
+            yield from _variables(container.environment, f"/containers({index})/environment")
+        volumes, files = "/volumes", [volume.secret for volume in spec.volumes]
+    else:
+        yield from _variables(spec.env, "/env")
+        volumes, files = "/container/volumes", [volume.secret for volume in spec.volumes]
+    for index, local_name in enumerate(files):
+        if local_name is not None:
+            yield SecretUse(f"{volumes}({index})/secret", local_name, is_variable=False)
+
+
+def secret_violations(spec: RunSpec) -> Iterator[Violation]:
+    """What is wrong with a definition's secrets, whatever the store contains."""
+    for path, name in secret_sources(spec):
+        if problem := secret_name_problem(name):
+            yield Violation(path, problem)
+        elif not may_use_secret(spec.id, name):
+            yield Violation(path, f"the secret {name} is only for {secret_group(name)}, and {spec.id} is not in it")
+    for use in secret_uses(spec):
+        if use.local_name not in spec.secrets and (use.local_name or not use.is_variable):
+            yield Violation(use.path, f"there is no '{use.local_name}' in secrets")
+    yield from _pod_files(spec) if isinstance(spec, Pod) else _app_files(spec)
+
+
+def _variables(variables: Mapping[str, str | EnvSecret], path: str) -> Iterator[SecretUse]:
+    for name, value in variables.items():
+        if isinstance(value, EnvSecret):
+            yield SecretUse(f"{path}({name})/secret", value.secret, is_variable=True)
+
+
+def _app_files(app: App) -> Iterator[Violation]:
+    has_image = bool(app.container and (app.container.docker or app.container.appc))
+    paths = [volume.containerPath for volume in app.volumes]
+    for index, volume in enumerate(app.volumes):
+        place = f"/container/volumes({index})"
+        if volume.secret is not None and (volume.hostPath is not None or volume.persistent or volume.external):
+            yield Violation(place, "only one of secret, hostPath, persistent and external may be given")
+        elif volume.secret is not None and (problem := _file_problem(volume.containerPath, paths, has_image)):
+            yield Violation(f"{place}/containerPath", problem)
+
+
+def _pod_files(pod: Pod) -> Iterator[Violation]:
+    names = {volume.name for volume in pod.volumes if volume.secret is not None}
+    for index, volume in enumerate(pod.volumes):
+        if volume.secret is not None and (volume.host is not None or volume.persistent):
+            yield Violation(f"/volumes({index})", "only one of secret, host and persistent may be given")
+    for index, container in enumerate(pod.containers):
+        paths = [mount.mountPath for mount in container.volumeMounts]
+        for number, mount in enumerate(container.volumeMounts):
+            if mount.name in names and (problem := _file_problem(mount.mountPath, paths, bool(container.image))):
+                yield Violation(f"/containers({index})/volumeMounts({number})/mountPath", problem)
+
+
+def _file_problem(path: str, volumes: list[str], has_image: bool) -> str | None:
+    """Without an image an absolute path would cover a file of the host, such as /etc/sudoers."""
+    if path != posixpath.normpath(path) or path in (".", "/") or ".." in path.split("/") or {":", "\0"} & set(path):
+        return "must be the path of a file, without a colon, . or .."
+    if path.startswith("/"):
+        return None if has_image else "must be a path in the sandbox; only a container with an image takes any path"
+    if _OUTPUT.match(path):
+        return "is taken by the task's output"
+    if any(path.startswith(f"{posixpath.normpath(other)}/") for other in volumes):
+        return "must not be inside another volume"
+    return None

@@ -1,0 +1,123 @@
+"""Turns Marathon's codes for JSON of the wrong form (`error.expected.jsstring`) into the value and what is expected."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator, Sequence
+from functools import cache
+
+import msgspec.inspect as types
+from msgspec.structs import replace
+
+from mesosctl.shared.marathon_model.app_parser import AppForm
+from mesosctl.shared.marathon_model.errors import Violation
+from mesosctl.shared.marathon_model.job import JobSchedule, JobSpec
+from mesosctl.shared.marathon_model.pod import Pod
+
+_EXPECTED = {
+    "error.expected.jsnumber": "a number",
+    "error.expected.jsstring": "text",
+    "error.expected.jsboolean": "true or false",
+    "error.expected.jsarray": "a list",
+    "error.expected.jsobject": "an object",
+}
+_CODES = frozenset({*_EXPECTED, "error.max", "error.unknown.enum.literal"})
+_MEGABYTES = "write a number of MB, without a unit: 512"
+_VARIABLE = "a variable is text, or {secret: NAME} with secrets: {NAME: {source: shop/db-password}}"
+_FORMS = {
+    **dict.fromkeys(("mem", "disk", "size"), _MEGABYTES),
+    "cpus": "write a number of cores, without quotes or a unit: 0.5",
+    "cmd": "write one line for the shell, or move the list to args",
+    "args": "write a list, or move the line to cmd",
+    **dict.fromkeys(("env", "environment", "labels"), 'write names with values in quotes: {NAME: "1"}'),
+    "ports": "to reach a port of an image, write container.portMappings: [{containerPort: 80}], and "
+    "networks: [{mode: container/bridge}]",
+    "portMappings": "write a list of objects: [{containerPort: 80}]",
+    "networks": "write a list of objects: [{mode: container/bridge}]",
+    "volumes": "write a list of objects: [{containerPath: /data, persistent: {size: 512}}]",
+    "healthChecks": "write a list of objects: [{protocol: HTTP, path: /health}]",
+    "command": "write an object: {value: COMMAND}",
+    "constraints": "write a list of lists: [[hostname, UNIQUE]]",
+    "secrets": "write an object: {NAME: {source: shop/db-password}}",
+    "user": "write an account's name",
+}
+"""How to write the fields that have another form in Compose or Kubernetes."""
+_LONGEST = 60
+"""Characters of a value in a message."""
+
+
+def explain(violation: Violation, sent: object) -> Violation:
+    """The violation for people. `sent` is the JSON that was refused."""
+    path, code = violation.path, violation.message
+    if code == "error.path.missing":
+        is_variable = path.endswith(("/env/secret", "/environment/secret"))
+        return replace(violation, message="is missing", fix=_VARIABLE if is_variable else violation.fix)
+    if code not in _CODES:
+        return violation
+    steps = re.findall(r"[^/()]+", path)
+    value, field = _at(sent, steps), next((step for step in reversed(steps) if not step.isdigit()), "")
+    if isinstance(value, dict) and field in ("env", "environment", "labels"):  # Marathon does not name a map's key
+        name = next((name for name, item in value.items() if not isinstance(item, str | dict | None)), None)
+        if name is not None:
+            path, value = f"{path}({name})", value[name]
+    expected = _expected(code, steps, value)
+    message = expected if value is None else f"is {_short(value)}, but {expected}"
+    fix = "" if code == "error.max" else _FORMS.get(field, "")
+    return replace(violation, path=path, message=message, fix=violation.fix or fix)
+
+
+def _expected(code: str, steps: Sequence[str], value: object) -> str:
+    if code == "error.max":
+        return "must be smaller"
+    choices = _choices(steps)
+    if len(choices) > 1:
+        return f"must be one of {', '.join(choices)}"
+    if choices and steps[-1] == "kind":
+        return f"must be {choices[0]}"
+    if choices:
+        return f"must be {'a number' if 'resourceLimits' in steps else 'an object'} or {choices[0]}"
+    if code == "error.expected.jsnumber" and isinstance(value, float):
+        return "must be a whole number"
+    return f"must be {_EXPECTED.get(code, 'another value')}"
+
+
+def _at(value: object, steps: Sequence[str]) -> object:
+    for step in steps:
+        if isinstance(value, list) and step.isdigit() and int(step) < len(value):
+            value = value[int(step)]
+        else:
+            value = value.get(step) if isinstance(value, dict) else None
+    return value
+
+
+def _short(value: object) -> str:
+    if isinstance(value, dict | list):  # it may contain secrets
+        return "an object" if isinstance(value, dict) else "a list"
+    text = json.dumps(value, ensure_ascii=False, default=str)
+    return text if len(text) <= _LONGEST else f"{text[:_LONGEST]}…"
+
+
+def _choices(steps: Sequence[str]) -> list[str]:
+    """The words that a field of an app, a pod or a job takes."""
+    names = [step for step in steps if not step.isdigit() and step not in ("apps", "pods", "groups")]
+    return list(dict.fromkeys(word for form in _forms() for word in _words(form, names)))
+
+
+@cache
+def _forms() -> tuple[types.Type, ...]:
+    return types.multi_type_info((AppForm, Pod, JobSpec, JobSchedule))
+
+
+def _words(form: types.Type, names: Sequence[str]) -> Iterator[str]:
+    if isinstance(form, types.UnionType):
+        for alternative in form.types:
+            yield from _words(alternative, names)
+    elif isinstance(form, types.VarTupleType):
+        yield from _words(form.item_type, names)
+    elif isinstance(form, types.LiteralType) and not names:
+        yield from map(str, form.values)
+    elif isinstance(form, types.StructType) and names:
+        for field in form.fields:
+            if field.name == names[0]:
+                yield from _words(field.type, names[1:])

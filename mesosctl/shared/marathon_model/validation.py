@@ -1,0 +1,463 @@
+"""Finds what is wrong with an app or a tree of groups that can be read. See `validation_pod` for pods.
+
+Rules and paths are Marathon's: its RAML, and docs/{constraints,health-checks,ports,persistent-volumes,networking,
+application-groups}.md of 1.5.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
+
+from mesosctl.shared.marathon_model.app import (
+    App,
+    AppHealthCheck,
+    AppVolume,
+    Constraint,
+    Container,
+    Fetch,
+    Network,
+    PersistentVolume,
+    PortDefinition,
+    PortMapping,
+    ReadinessCheck,
+    ResourceLimits,
+    ShellCommand,
+    UnreachableStrategy,
+)
+from mesosctl.shared.marathon_model.errors import Violation
+from mesosctl.shared.marathon_model.group import ROOT, Group, RunSpec, cycle, run_specs, walk, well_formed
+from mesosctl.shared.marathon_model.pod import PodConstraint
+from mesosctl.shared.marathon_model.volume_changes import VolumeSizes, defined_sizes, volume_violations
+from mesosctl.shared.patterns import PatternError, check_pattern
+
+MAX_INT = 2**31 - 1
+LARGEST_AMOUNT = 2**53
+"""Megabytes that fit into a resource, which is a double."""
+NAME = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
+_LONGEST_ID = 198
+"""Characters. Tasks of apps were named `<id>.instance-<UUID>._app.<number>` by earlier releases, and so are their
+directories, whose names may have 255."""
+_EXECUTOR = re.compile(r"//cmd|/?[^/]+(/[^/]+)*|")
+SINGLE_INSTANCE = "MARATHON_SINGLE_INSTANCE_APP"
+NO_COMMAND = Violation("/", "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.")
+_MINIMA = {
+    "cpus": 0.001,
+    "mem": 0,
+    "disk": 0,
+    "gpus": 0,
+    "instances": 0,
+    "backoffSeconds": 0,
+    "backoffFactor": 1,
+    "maxLaunchDelaySeconds": 0,
+    "taskKillGracePeriodSeconds": 0,
+}
+CHECK_MINIMA = {
+    "gracePeriodSeconds": 0,
+    "intervalSeconds": 0,
+    "maxConsecutiveFailures": 0,
+    "timeoutSeconds": 0,
+    "delaySeconds": 0,
+}
+
+
+def validate(app: App, *, features: Collection[str] = ()) -> list[Violation]:
+    """Everything that is wrong with the app; empty if it can run. `features`: those of `--enable_features`."""
+    return [
+        *id_violations(app.id),
+        *numbers(app, _MINIMA),
+        *_command(app),
+        *_environment(app),
+        *_places(app),
+        *_strategies(app),
+        *_check(app),
+        *_health_checks(app),
+        *_readiness_checks(app),
+        *fetch_violations(app.fetch, "/fetch"),
+        *network_violations(app.networks, "/networks"),
+        *container_violations(app),
+        *_resources(app, features),
+        *limit_violations(app.resourceLimits, app.cpus, app.mem, "/resourceLimits"),
+    ]
+
+
+def id_violations(id: str, path: str = "/id") -> Iterator[Violation]:
+    """Violations of an absolute id."""
+    if id == ROOT:
+        yield Violation("/", "must not be root")
+    elif not well_formed(id):
+        yield Violation(
+            path,
+            "each name may contain only lower-case letters, digits, dashes and dots, and must begin and end with a "
+            "letter or digit",
+        )
+    if len(id) > _LONGEST_ID:
+        yield Violation(path, f"may have at most {_LONGEST_ID} characters")
+
+
+def numbers(item: object, minima: Mapping[str, float], path: str = "") -> Iterator[Violation]:
+    """Violations of numbers below their minimum or beyond Marathon's range. None means that a field was not given."""
+    for name, minimum in minima.items():
+        value = getattr(item, name)
+        if value is None:
+            continue
+        if value > (MAX_INT if isinstance(value, int) else LARGEST_AMOUNT):
+            yield Violation(f"{path}/{name}", "error.max")
+        elif value < minimum:
+            yield Violation(f"{path}/{name}", f"must be at least {minimum:g}")
+
+
+def _command(app: App) -> Iterator[Violation]:
+    image = app.container is not None and (app.container.docker is not None or app.container.appc is not None)
+    if app.cmd == "":
+        yield Violation("/cmd", "must not be an empty string")
+    if (app.cmd and app.args) or not (app.cmd or app.args or image):
+        yield NO_COMMAND
+    if not _EXECUTOR.fullmatch(app.executor):
+        yield Violation("/executor", "must be empty, //cmd or a path")
+
+
+def _environment(app: App) -> Iterator[Violation]:
+    if "" in app.env:
+        yield Violation("/env()", "must not be empty")
+
+
+def limit_violations(limits: ResourceLimits | None, cpus: float, mem: float, path: str) -> Iterator[Violation]:
+    """Violations of the limits for these requests."""
+    for name, request in (("cpus", cpus), ("mem", mem)):
+        limit = getattr(limits, name, None)
+        if limit is not None and not request:
+            yield Violation(f"{path}/{name}", f"needs {name} to be greater than 0")
+        elif isinstance(limit, int | float) and not request <= limit <= LARGEST_AMOUNT:
+            yield Violation(
+                f"{path}/{name}", f"must be at least {name} ({request:g})" if limit < request else "error.max"
+            )
+
+
+def _places(app: App) -> Iterator[Violation]:
+    for i, constraint in enumerate(app.constraints):
+        yield from constraint_violations(constraint, f"/constraints({i})")
+    if app.acceptedResourceRoles is not None:
+        if not app.acceptedResourceRoles:
+            yield Violation("/acceptedResourceRoles", "must not be empty")
+        if "" in app.acceptedResourceRoles:
+            yield Violation("/acceptedResourceRoles", "a role must not be empty")
+    yield from dependency_violations(app.dependencies)
+
+
+def dependency_violations(ids: tuple[str, ...]) -> Iterator[Violation]:
+    """Violations of the ids that an app or group depends on. They need not exist."""
+    for i, id in enumerate(ids):
+        if not well_formed(id):
+            yield Violation(f"/dependencies({i})", f"{id} is not a valid id")
+
+
+def constraint_violations(constraint: Constraint | PodConstraint, path: str) -> Iterator[Violation]:
+    """Violations of a constraint."""
+    value = constraint.value
+    if not constraint.fieldName:
+        yield Violation(path, "Missing field and operator")
+    match constraint.operator:
+        case "UNIQUE":
+            if value:
+                yield Violation(path, "Value specified but not used")
+        case "IS":
+            if not value:
+                yield Violation(path, "Missing value")
+        case "GROUP_BY":
+            if value and not _integer(value):
+                yield Violation(path, "Value was specified but is not a number")
+        case "MAX_PER":
+            if value is None or not _integer(value):
+                yield Violation(path, "Value was not specified or is not a number")
+        case "LIKE" | "UNLIKE":
+            yield from _expression(value, path)
+
+
+def _integer(text: str) -> bool:
+    return re.fullmatch(r"[+-]?[0-9]{1,9}", text) is not None
+
+
+def _expression(value: str | None, path: str) -> Iterator[Violation]:
+    if value is None:
+        yield Violation(path, "A regular expression value must be provided")
+        return
+    try:
+        check_pattern(value)
+    except PatternError as error:
+        yield Violation(path, f"'{value}' is not a valid regular expression: {error}")
+
+
+def _strategies(app: App) -> Iterator[Violation]:
+    upgrade = app.upgradeStrategy
+    for name in ("maximumOverCapacity", "minimumHealthCapacity"):
+        if not 0 <= getattr(upgrade, name) <= 1:
+            yield Violation(f"/upgradeStrategy/{name}", "must be between 0 and 1")
+    if app.labels.get(SINGLE_INSTANCE) == "true":
+        if app.instances > 1:
+            yield Violation("/", "Single instance app may only have one instance")
+        for name in ("maximumOverCapacity", "minimumHealthCapacity"):
+            if getattr(upgrade, name) != 0:
+                yield Violation(f"/upgradeStrategy/{name}", f"must be 0 with the label {SINGLE_INSTANCE}")
+    if app.residency is not None:
+        yield from numbers(app.residency, {"relaunchEscalationTimeoutSeconds": 0}, "/residency")
+        if upgrade.maximumOverCapacity != 0:
+            yield Violation("/upgradeStrategy/maximumOverCapacity", "must be 0 for a resident app")
+        if not any(volume.persistent for volume in app.volumes):
+            yield Violation("/", "App must contain persistent volumes and define residency")
+        if app.unreachableStrategy != "disabled":
+            yield Violation("/", "unreachableStrategy must be disabled for resident tasks")
+    yield from unreachable_violations(app.unreachableStrategy, "/unreachableStrategy")
+
+
+def unreachable_violations(strategy: UnreachableStrategy | str, path: str) -> Iterator[Violation]:
+    """Violations of an unreachable strategy."""
+    if isinstance(strategy, UnreachableStrategy):
+        yield from numbers(strategy, {"inactiveAfterSeconds": 0, "expungeAfterSeconds": 0}, path)
+        if strategy.inactiveAfterSeconds > strategy.expungeAfterSeconds:
+            yield Violation(f"{path}/inactiveAfterSeconds", "must be at most expungeAfterSeconds")
+
+
+def command_violations(command: ShellCommand, path: str) -> Iterator[Violation]:
+    """Violations of a command, which has either a line for the shell or arguments."""
+    if bool(command.shell) == bool(command.argv):
+        yield Violation(path, "must have either shell or argv")
+
+
+def _check(app: App) -> Iterator[Violation]:
+    check = app.check
+    if check is None:
+        return
+    yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0, "delaySeconds": 0}, "/check")
+    if sum(kind is not None for kind in (check.http, check.tcp, check.exec)) != 1:
+        yield Violation("/check", "must have exactly one of http, tcp and exec")
+    for name, kind in (("http", check.http), ("tcp", check.tcp)):
+        if kind is not None and kind.port is not None:
+            if not 0 < kind.port <= 65535 or kind.portIndex:
+                yield Violation(f"/check/{name}/port", "must be between 1 and 65535, and given without portIndex")
+        elif kind is not None and kind.portIndex not in range(len(app.ports)):
+            yield Violation(f"/check/{name}/portIndex", "must be the index of one of the app's ports")
+    if check.http is not None and check.http.scheme == "HTTPS":
+        yield Violation("/check/http/scheme", "Mesos' checks support only HTTP")
+    if check.exec is not None:
+        yield from command_violations(check.exec.command, "/check/exec/command")
+
+
+def _health_checks(app: App) -> Iterator[Violation]:
+    for i, check in enumerate(app.healthChecks):
+        yield from _health_check(app, check, f"/healthChecks({i})")
+    if sum(check.protocol.startswith("MESOS_") for check in app.healthChecks) > 1:
+        yield Violation("/", "AppDefinition can contain at most one Mesos health check")
+
+
+def _health_check(app: App, check: AppHealthCheck, path: str) -> Iterator[Violation]:
+    yield from numbers(check, CHECK_MINIMA, path)
+    yield from check_host_violations(check.host, path)
+    if check.host is not None and "HTTP" not in check.protocol:
+        yield Violation(f"{path}/host", f"is only for HTTP and HTTPS checks, not for {check.protocol}")
+    if check.protocol == "COMMAND":
+        if check.command is None or not check.command.value:
+            yield Violation(f"{path}/command", "must not be empty")
+        return
+    if check.port is not None and not 0 <= check.port <= 65535:
+        yield Violation(f"{path}/port", "must be between 0 and 65535")
+    known = range(len(app.ports))
+    if (check.portIndex is None and check.port is None) or (
+        check.portIndex is not None and check.portIndex not in known
+    ):
+        yield Violation(
+            path, "Health check port indices must address an element of the ports array or container port mappings."
+        )
+
+
+def check_host_violations(host: str | None, path: str) -> Iterator[Violation]:
+    """Violations of the host name that the check at `path` sends."""
+    if host is not None and not re.fullmatch(r"[A-Za-z0-9_-]{1,63}(\.[A-Za-z0-9_-]{1,63})*", host):
+        yield Violation(f"{path}/host", "must be a host name without a scheme or a port, such as shop.example.com")
+
+
+def _readiness_checks(app: App) -> Iterator[Violation]:
+    if len(app.readinessChecks) > 1:
+        yield Violation("/readinessChecks", "there may be at most one")
+    for i, check in enumerate(app.readinessChecks):
+        yield from _readiness_check(app, check, f"/readinessChecks({i})")
+
+
+def _readiness_check(app: App, check: ReadinessCheck, path: str) -> Iterator[Violation]:
+    yield from numbers(check, {"intervalSeconds": 0, "timeoutSeconds": 0}, path)
+    yield from check_host_violations(check.host, path)
+    if check.timeoutSeconds >= check.intervalSeconds:
+        yield Violation(f"{path}/timeoutSeconds", "must be less than intervalSeconds")
+    if check.portName not in {port.name for port in app.ports}:
+        yield Violation(f"{path}/portName", f"No port definition reference for portName {check.portName}")
+    if not all(100 <= status <= 999 for status in check.httpStatusCodesForReady):
+        yield Violation(f"{path}/httpStatusCodesForReady", "must be between 100 and 999")
+
+
+def fetch_violations(items: tuple[Fetch, ...], path: str) -> Iterator[Violation]:
+    """Violations of the files to fetch."""
+    for i, item in enumerate(items):
+        if not 0 < len(item.uri) <= 1024 or any(char.isspace() for char in item.uri):
+            yield Violation(f"{path}({i})/uri", "URI has invalid syntax.")
+        if item.destPath is not None and not 0 < len(item.destPath) <= 1024:
+            yield Violation(f"{path}({i})/destPath", "must have 1 to 1024 characters")
+
+
+def _resources(app: App, features: Collection[str]) -> Iterator[Violation]:
+    if app.gpus > 0:
+        if app.container is not None and app.container.type == "DOCKER":
+            yield Violation("/", "GPU resources only work with the Mesos containerizer")
+        if "gpu_resources" not in features:
+            yield Violation("/gpus", "the feature gpu_resources is not enabled: see --enable_features")
+
+
+# Containers, volumes, ports and networks.
+
+
+def container_violations(app: App) -> Iterator[Violation]:
+    """Violations of an app's container and ports."""
+    if app.container is not None:
+        yield from _image(app.container)
+        for i, volume in enumerate(app.container.volumes):
+            yield from _volume(volume, f"/container/volumes({i})")
+        paths = [volume.containerPath for volume in app.container.volumes]
+        if len(set(paths)) < len(paths):
+            yield Violation("/container/volumes", "each containerPath may be used only once")
+        if app.container.type == "DOCKER" and sum(network.mode == "container" for network in app.networks) > 1:
+            yield Violation("/", "may only specify a single container network when using the Docker container engine")
+        yield from _mappings(app.container.portMappings or (), app.networks)
+    yield from _definitions(app.portDefinitions or ())
+
+
+def network_violations(networks: tuple[Network, ...], path: str) -> Iterator[Violation]:
+    """Violations of an app's or pod's networks: a single host or bridge network, or several named ones."""
+    modes = {network.mode for network in networks}
+    if len(modes) > 1:
+        yield Violation(path, "networks of different modes may not be mixed")
+    elif len(networks) > 1 and modes != {"container"}:
+        yield Violation(path, f"there may be only one network of mode {networks[0].mode}")
+    names = [network.name for network in networks if network.name is not None]
+    if len(set(names)) < len(names):
+        yield Violation(path, "each network may be joined only once")
+    for i, network in enumerate(networks):
+        if network.mode == "container" and not network.name:
+            yield Violation(f"{path}({i})/name", "must be given, as there is no --default_network_name")
+        if network.mode != "container" and network.name is not None:
+            yield Violation(f"{path}({i})/name", "is only allowed with the mode container")
+
+
+def persistent_violations(volume: PersistentVolume, path: str) -> Iterator[Violation]:
+    """Violations of a persistent volume."""
+    if not 0 < volume.size <= LARGEST_AMOUNT:
+        yield Violation(f"{path}/size", "must be greater than 0" if volume.size <= 0 else "error.max")
+    if volume.maxSize is not None and volume.type != "mount":
+        yield Violation(path, "Only mount volumes can have maxSize")
+    elif volume.maxSize is not None and volume.maxSize <= volume.size:
+        yield Violation(path, "Max size must be larger than size")
+    if volume.constraints and volume.type == "root":
+        yield Violation(path, "Constraints on root volumes are not supported")
+    for i, constraint in enumerate(volume.constraints):
+        if constraint.fieldName != "path" or constraint.operator not in ("LIKE", "UNLIKE") or not constraint.value:
+            yield Violation(f"{path}/constraints({i})", "only path with LIKE or UNLIKE and a value is supported")
+        else:
+            yield from _expression(constraint.value, f"{path}/constraints({i})")
+
+
+def port_violation(port: int | None, path: str) -> Iterator[Violation]:
+    """Violations of a port number."""
+    if port is not None and not 0 <= port <= 65535:
+        yield Violation(path, "must be between 0 and 65535")
+
+
+def _image(container: Container) -> Iterator[Violation]:
+    if container.docker is not None:
+        if not container.docker.image:
+            yield Violation("/container/docker/image", "must not be empty")
+        if container.type == "MESOS" and container.docker.parameters:
+            yield Violation("/container/docker/parameters", "must be empty for the type MESOS")
+        for i, parameter in enumerate(container.docker.parameters):
+            if not parameter.key:
+                yield Violation(f"/container/docker/parameters({i})/key", "must not be empty")
+    if container.appc is not None:
+        if not container.appc.image:
+            yield Violation("/container/appc/image", "must not be empty")
+        if container.appc.id is not None and not re.fullmatch(r"sha512-.+", container.appc.id):
+            yield Violation("/container/appc/id", "must be sha512- and a digest")
+    if container.type == "DOCKER" and container.docker is None:
+        yield Violation("/container/docker", "not defined")
+    if (container.type == "DOCKER" or container.docker is not None) and container.appc is not None:
+        yield Violation("/container", "mesos containers should specify, at most, a single image type")
+
+
+def _volume(volume: AppVolume, path: str) -> Iterator[Violation]:
+    if not volume.containerPath:
+        yield Violation(f"{path}/containerPath", "must not be empty")
+    if volume.persistent is not None:
+        yield from persistent_violations(volume.persistent, f"{path}/persistent")
+        if "/" in volume.containerPath or volume.containerPath in (".", ".."):
+            yield Violation(f"{path}/containerPath", "must be a name in the sandbox, without a slash")
+        if volume.mode != "RW":
+            yield Violation(f"{path}/mode", "must be RW for a persistent volume")
+        if volume.hostPath is not None:
+            yield Violation(f"{path}/hostPath", "is not allowed for a persistent volume")
+    elif not volume.hostPath and not volume.external and volume.secret is None:
+        yield Violation(f"{path}/hostPath", "must not be empty")
+
+
+def _definitions(ports: tuple[PortDefinition, ...]) -> Iterator[Violation]:
+    for i, port in enumerate(ports):
+        yield from port_violation(port.port, f"/portDefinitions({i})/port")
+        yield from _name(port.name, f"/portDefinitions({i})/name")
+    yield from _unique([port.name for port in ports if port.name], "/portDefinitions", "Port names must be unique.")
+    yield from _unique([port.port for port in ports if port.port], "/portDefinitions", "Ports must be unique.")
+
+
+def _mappings(ports: tuple[PortMapping, ...], networks: tuple[Network, ...]) -> Iterator[Violation]:
+    known = {network.name for network in networks if network.mode == "container"}
+    for i, port in enumerate(ports):
+        path = f"/container/portMappings({i})"
+        for name in ("containerPort", "hostPort", "servicePort"):
+            yield from port_violation(getattr(port, name), f"{path}/{name}")
+        yield from _name(port.name, f"{path}/name")
+        if strange := [name for name in port.networkNames if name not in known]:
+            yield Violation(f"{path}/networkNames", f"there is no network {strange[0]} in networks")
+        if port.hostPort is not None and len(known) > 1 and len(port.networkNames) != 1:
+            yield Violation(f"{path}/hostPort", "must be empty, or networkNames must name the one network it is for")
+    names = [port.name for port in ports if port.name]
+    yield from _unique(names, "/container/portMappings", "Port names must be unique.")
+    fixed = [(port.hostPort, port.protocol) for port in ports if port.hostPort]
+    yield from _unique(fixed, "/container/portMappings", "Host ports must be unique.")
+
+
+def _name(name: str | None, path: str) -> Iterator[Violation]:
+    if name is not None and not NAME.fullmatch(name):
+        yield Violation(path, f"must fully match regular expression '^{NAME.pattern}$'")
+
+
+def _unique(items: Sequence[Hashable], path: str, message: str) -> Iterator[Violation]:
+    if len(set(items)) < len(items):
+        yield Violation(path, message)
+
+
+# Groups.
+
+
+def validate_group(
+    root: Group, before: Group | None = None, existing: Callable[[RunSpec], VolumeSizes] = defined_sizes
+) -> list[Violation]:
+    """Everything that is wrong with the tree, and with its change from `before`. `existing` gives an app's volumes."""
+    wrong = [violation for group in walk(root) for violation in _ids(group)]
+    if ids := cycle(root):
+        wrong.append(Violation("/", f"Dependency graph has cyclic dependencies: {', '.join(ids)}"))
+    if before is not None and before is not root:
+        old = run_specs(before)
+        for id, spec in run_specs(root).items():
+            if spec is not old.get(id, spec) and old[id].resident:
+                wrong.extend(volume_violations(old[id], spec, existing(old[id])))
+    return wrong
+
+
+def _ids(group: Group) -> Iterator[Violation]:
+    twice = (group.apps.keys() & group.groups.keys()) | (group.pods.keys() & (group.apps.keys() | group.groups.keys()))
+    for id in sorted(twice):
+        yield Violation("/", f"there may be only one app, group or pod with the id {id}")

@@ -1,0 +1,93 @@
+"""The changes that persistent volumes allow. A definition always covers the volumes that its instances have."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from msgspec.structs import replace
+
+from mesosctl.shared.marathon_model.app import App, AppVolume, PersistentVolume
+from mesosctl.shared.marathon_model.errors import Violation
+from mesosctl.shared.marathon_model.group import RunSpec
+from mesosctl.shared.marathon_model.pod import Pod, PodVolume
+from mesosctl.shared.marathon_model.volume_names import volume_paths
+
+VolumeSizes = Mapping[str, int]
+"""The volumes that exist, by name, each with its largest size among the instances."""
+
+_COPY = "copy the data to a new app with `mesosctl volume export` and `mesosctl volume import`"
+
+
+def persistent_volumes(spec: RunSpec) -> tuple[tuple[str, PersistentVolume], ...]:
+    """Each persistent volume with its name, which is its path in the sandbox."""
+    if isinstance(spec, Pod):
+        return tuple((volume.name, volume.persistent) for volume in spec.volumes if volume.persistent)
+    return tuple((volume.containerPath, volume.persistent) for volume in spec.volumes if volume.persistent)
+
+
+def defined_sizes(spec: RunSpec) -> VolumeSizes:
+    return {name: volume.size for name, volume in persistent_volumes(spec)}
+
+
+def shown_names(spec: RunSpec) -> dict[str, str]:
+    """What people call each volume, by name: an app's goes by its path."""
+    return volume_paths(spec) if isinstance(spec, App) else {name: name for name in defined_sizes(spec)}
+
+
+def volume_violations(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[Violation]:
+    """Why a resident app or pod cannot make this change. A volume or a size that no instance has got binds nobody."""
+    if type(old) is not type(new):
+        yield Violation("/", f"{new.id}, which is resident, cannot change between app and pod")
+        return
+    field = "/volumes" if isinstance(new, Pod) else "/container/volumes"
+    for message, fix in _problems(old, new, existing):
+        yield Violation(field, message, fix=fix)
+
+
+def _problems(old: RunSpec, new: RunSpec, existing: VolumeSizes) -> Iterator[tuple[str, str]]:
+    before, after, shown = dict(persistent_volumes(old)), dict(persistent_volumes(new)), shown_names(old)
+    dropped = ", ".join(shown[name] for name in before if name in existing and name not in after)
+    added = ", ".join(path for name, path in shown_names(new).items() if name not in before)
+    if dropped and added:
+        fix = (
+            "keep the names" if isinstance(new, Pod) else "move one volume at a time; add or enlarge in another release"
+        )
+        yield f"it is unclear which volume of {new.id} is which: it has {dropped}, and would have {added}", fix
+    elif dropped:
+        yield f"{new.id} cannot drop a volume: {dropped}", f"keep it in the definition, or {_COPY}"
+
+    for name in sorted(before.keys() & after.keys() & existing.keys()):
+        had, has, subject = before[name], after[name], f"the volume {shown[name]} of {new.id}"
+        size = min(had.size, existing[name])
+        if replace(has, size=had.size) != had:
+            yield f"{subject} cannot move to another disk", f"keep its type, maxSize and constraints, or {_COPY}"
+        elif has.size < size:
+            yield f"{subject} cannot shrink from {size} to {has.size} MB", f"set its size to {size}, or {_COPY}"
+        elif has.size > had.size and has.type == "mount":
+            yield f"{subject} is a whole mount disk, and cannot grow", f"keep its size at {had.size}, or {_COPY}"
+
+
+def with_kept_volumes(earlier: RunSpec, present: RunSpec, existing: VolumeSizes) -> RunSpec:
+    """An earlier definition with the volumes that have been enlarged or added since.
+
+    An added one is not mounted, because its mount may be what broke the release.
+    """
+    sizes = defined_sizes(earlier)
+    kept = {
+        name: replace(volume, size=size)
+        for name, volume in persistent_volumes(present)
+        if (size := min(volume.size, existing.get(name, 0))) > sizes.get(name, 0)
+    }
+    if not kept or not sizes:
+        return earlier
+    added = [name for name in kept if name not in sizes]
+    if isinstance(earlier, Pod):
+        of_pod = [replace(volume, persistent=kept.get(volume.name, volume.persistent)) for volume in earlier.volumes]
+        return replace(earlier, volumes=(*of_pod, *(PodVolume(name, persistent=kept[name]) for name in added)))
+    assert earlier.container
+    volumes = [
+        replace(volume, persistent=kept.get(volume.containerPath, volume.persistent)) if volume.persistent else volume
+        for volume in earlier.volumes
+    ]
+    volumes += (AppVolume(name, "RW", persistent=kept[name]) for name in added)
+    return replace(earlier, container=replace(earlier.container, volumes=tuple(volumes)))

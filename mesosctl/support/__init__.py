@@ -1,0 +1,1 @@
+"""The toolkit's helpers that know nothing about clusters."""
