@@ -10,9 +10,9 @@ import pytest
 
 from mesosctl.distribution import bundled
 from mesosctl.lab import ImageKind
+from tests.cluster.by_hand import ACCEPTED, HOST
 from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import cluster_on
-from tests.cluster.test_takeover import ACCEPTED, HOST
 from tests.conftest import temporary_lab
 from tests.repositories import sign_debs
 

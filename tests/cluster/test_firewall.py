@@ -11,16 +11,13 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from tests.cluster.apt import INSTALL
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
 
 pytestmark = pytest.mark.slow
 
-INSTALL = (
-    "apt-get update -qq && DEBIAN_FRONTEND=noninteractive "
-    "apt-get install -qq -o Dpkg::Options::=--force-unsafe-io --no-install-recommends"
-)
 RULES = {
     "h1": "firewall-cmd --list-all-zones; firewall-cmd --permanent --list-all-zones",
     "h2": "cat /etc/ufw/user.rules /etc/ufw/user6.rules; iptables -S ufw-user-input; ip6tables -S ufw6-user-input",

@@ -11,7 +11,7 @@ from mesosctl.errors import ExitCode
 from tests.cluster import proxy_site
 from tests.cluster.labs import initialized
 from tests.cluster.rhel import mirror_zookeeper, rhel_lab, serve, use_repository
-from tests.cluster.test_rhel import write
+from tests.cluster.rhel_packages import write
 
 pytestmark = pytest.mark.slow
 

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import http.client
 import json
 import shutil
-import socket
-import ssl
-from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
@@ -15,38 +11,15 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind
-from mesosctl.model.state import ClusterState, state_home
 from mesosctl.transport.http import Login
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import eventually, page
+from tests.cluster.ingress_app import APP, https
 from tests.cluster.labs import cluster_of, initialize
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-APP = {
-    "id": "/shop/web",
-    "cmd": "echo shop >index.html; exec python3 -m http.server $PORT0",
-    "cpus": 0.1,
-    "mem": 64,
-    "portDefinitions": [{"port": 10080}],
-    "healthChecks": [{"protocol": "HTTP", "path": "/", "intervalSeconds": 1, "timeoutSeconds": 10}],
-    "labels": {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "shop.apps.example", "HAPROXY_0_BACKEND_HEAD": "x"},
-}
-
-
-def https(cluster: Cluster, host: str, port: int, name: str, path: str = "/", **headers: str) -> tuple[int, str]:
-    """The answer of a host whose certificate must be the cluster's for `name`; the status 0 if there is none."""
-    context = ssl.create_default_context(cafile=ClusterState(state_home() / cluster.lab.name).authorities)
-    with closing(http.client.HTTPConnection(name, port)) as connection:
-        try:
-            plain = socket.create_connection((cluster.lab.host(host).address, port), 30)
-            connection.sock = context.wrap_socket(plain, server_hostname=name)
-            connection.request("GET", path, headers=headers)
-            answer = connection.getresponse()
-            return answer.status, answer.read().decode()
-        except OSError as error:
-            return 0, str(error)
 
 
 def test_ingress_serves_https_outlives_marathon_and_goes_without_a_trace(make_lab: LabFactory, tmp_path: Path) -> None:

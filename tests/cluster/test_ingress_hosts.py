@@ -17,10 +17,10 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
+from tests.cluster.apt import INSTALL
 from tests.cluster.conftest import Cluster, eventually, page
-from tests.cluster.test_firewall import INSTALL
-from tests.cluster.test_ingress import APP, https
-from tests.cluster.test_roles import play
+from tests.cluster.ingress_app import APP, https
+from tests.cluster.playbooks import play
 from tests.conftest import temporary_lab
 
 pytestmark = pytest.mark.slow

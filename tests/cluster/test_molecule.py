@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from tests.cluster.test_roles import ROLES, run
+from tests.cluster.playbooks import ROLES, run
 
 IN_THE_GATE = ("zookeeper", "default")
 

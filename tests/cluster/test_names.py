@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import shlex
 import shutil
 from dataclasses import replace
@@ -14,40 +13,12 @@ from mesosctl import lab
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import cluster_of, initialize
+from tests.cluster.named_apps import CLIENTS, UPSTREAM, VIP, WEB, apply
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
-VIP = "shopweb.marathon.l4lb.thisdcos.directory"
-SMALL = {"cpus": 0.1, "mem": 64}
-WEB = {
-    "id": "/shop/web",
-    "cmd": "echo shop >index.html; exec python3 -m http.server $PORT0",
-    "portDefinitions": [{"labels": {"VIP_0": "/shop/web:80", "VIP_1": "/shop/web:22"}}],  # the ingress' and sshd's
-    "healthChecks": [{"protocol": "HTTP", "path": "/", "intervalSeconds": 1, "timeoutSeconds": 10}],
-    "constraints": [["hostname", "UNLIKE", "h2"]],
-}
-IMAGE = {
-    "type": "DOCKER",
-    "volumes": [{"hostPath": "/usr", "containerPath": "/usr", "mode": "RO"}],
-}  # for bash and getent
-CLIENTS = {
-    "command": {},
-    "bridge": {"container": IMAGE | {"docker": {"image": "nginx", "network": "BRIDGE"}}},
-    "host": {"container": IMAGE | {"docker": {"image": "nginx", "network": "HOST"}}},
-}
-UPSTREAM = """\
-server:
-  interface: {address}
-  access-control: 0.0.0.0/0 allow
-  username: ""
-  chroot: ""
-  pidfile: ""
-  module-config: iterator
-  local-zone: "." static
-  local-data: "intranet.corp.example. 0 A 192.0.2.7"
-"""
 
 
 class Tasks:
@@ -70,12 +41,6 @@ class Tasks:
 
     def work(self, other: str = "intranet.corp.example") -> bool:
         return self.fetch(80) == {"shop"} and self.resolve(other) == {"192.0.2.7"}
-
-
-def apply(cluster: Cluster, *apps: dict) -> str:
-    file = cluster.inventory.with_name("apps.json")
-    file.write_text(json.dumps([SMALL | app for app in apps]))
-    return cluster.mesosctl("app", "apply", "--yes", str(file)).stdout
 
 
 def test_tasks_resolve_names_and_reach_vips_whatever_the_host_does(make_lab: LabFactory, tmp_path: Path) -> None:

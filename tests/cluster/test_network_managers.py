@@ -15,7 +15,7 @@ from mesosctl import lab
 from mesosctl.lab import ImageKind
 from tests.cluster.conftest import Cluster, eventually
 from tests.cluster.labs import cluster_of, initialize
-from tests.cluster.test_names import CLIENTS, UPSTREAM, VIP, WEB, apply
+from tests.cluster.named_apps import CLIENTS, UPSTREAM, VIP, WEB, apply
 from tests.conftest import LabFactory
 
 pytestmark = pytest.mark.slow

@@ -12,12 +12,11 @@ import pytest
 from mesosctl.distribution.offline import contents
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab, Release
-from mesosctl.lab.image import ensure_nginx
-from mesosctl.lab.state import locked
 from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, cluster_on
+from tests.cluster.offline_app import app_file
 from tests.conftest import temporary_lab
-from tests.demo import APP, get
+from tests.demo import get
 from tests.repositories import deb, run, served, sign_debs
 
 ROLES = {"h1": "zookeeper master marathon", "h2": "agent"}
@@ -31,18 +30,6 @@ def cut_off(cluster: Cluster) -> None:
         network = f"{host.address.rpartition('.')[0]}.0/24"
         cluster.sh(host.name, f"iptables -A OUTPUT ! -d {network} ! -o lo -j DROP")
         assert cluster.lab.exec(host.name, UPDATE).returncode
-
-
-def app_file(cluster: Cluster, folder: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The definition of an nginx whose image `bundle create` finds in the lab's engine."""
-    with locked("labs", lambda: None):
-        image = ensure_nginx(cluster.lab.docker, lambda text: None)
-    if cluster.lab.docker.socket:
-        monkeypatch.setenv("DOCKER_HOST", cluster.lab.docker.socket)
-    app = json.loads(APP.read_text())
-    app["container"]["docker"]["image"] = image
-    (folder / "app.json").write_text(json.dumps(app))
-    return folder / "app.json"
 
 
 @pytest.mark.slow

@@ -21,14 +21,12 @@ from tests.cluster.conftest import Cluster, eventually, page
 from tests.cluster.labs import initialized
 from tests.cluster.proxy_site import Site
 from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
+from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
 from tests.demo import APP, get
 
 pytestmark = pytest.mark.hosts
 
-ENGINE = ["container-selinux", "containerd.io", "docker-ce", "docker-ce-cli"]
-TOOLS = ["gzip", "tar"]
 OTHERS = ["haproxy", "iproute", "java-17-openjdk-headless", "openssl", "python3.11", "socat", "unbound", *TOOLS]
-SSH_VERSIONS = "rpm -q --qf '%{VERSION} ' openssl-libs openssh-server"
 DNF, DOCKER, SELINUX = "/etc/dnf/dnf.conf", "/etc/yum.repos.d/docker-ce.repo", "/etc/selinux/config"
 SYSCONFIG = "/etc/sysconfig/docker"
 OWN_UNIT = "/etc/systemd/system/docker.service.d/own.conf"
@@ -88,11 +86,6 @@ def cluster(host: Cluster, site: Site, before: str) -> Cluster:
     return host
 
 
-def write(cluster: Cluster, path: str, content: str) -> None:
-    done = cluster.lab.exec("h1", ["sh", "-c", f"cat >{path}"], stdin=content.encode())
-    assert done.returncode == 0, done.stderr
-
-
 @contextmanager
 def mirror_gone(site: Site, name: str) -> Iterator[None]:
     gone = (site.folder / name).rename(site.folder / "gone")
@@ -100,12 +93,6 @@ def mirror_gone(site: Site, name: str) -> Iterator[None]:
         yield
     finally:
         gone.rename(site.folder / name)
-
-
-def packages(cluster: Cluster) -> list[str]:
-    """What rpm has installed, without keys and what the image came with."""
-    names = cluster.sh("h1", "rpm -qa --qf '%{NAME}\\n'").split()
-    return sorted(set(names) - {"gpg-pubkey", "rocky-release", "openssl-libs", "openssh-server"})
 
 
 def kept(cluster: Cluster) -> str:

@@ -2,10 +2,6 @@
 
 from __future__ import annotations
 
-import os
-import re
-import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -14,38 +10,10 @@ import yaml
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests import proxies
-from tests.cluster.conftest import PROXY, Cluster
+from tests.cluster.conftest import PROXY
 from tests.cluster.labs import cluster_of
+from tests.cluster.playbooks import ROLES, play, run
 from tests.conftest import LabFactory
-
-ROLES = Path(__file__).parents[2] / "roles"
-BIN = Path(sys.executable).parent
-PLAIN = {"ANSIBLE_NOCOLOR": "1", "NO_COLOR": "1", "LC_ALL": "C.UTF-8"}
-"""No colours; Ansible refuses to work in a locale that is not UTF-8."""
-
-
-def run(command: list[str], folder: Path, environment: dict[str, str], *, works: bool = True) -> str:
-    """What a program of the virtual environment prints."""
-    done = subprocess.run(
-        [str(BIN / command[0]), *command[1:]],
-        cwd=folder,
-        env={**environment, **PLAIN, "PATH": f"{BIN}:{os.environ['PATH']}"},
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        stdin=subprocess.DEVNULL,
-        timeout=800,
-    )
-    assert (done.returncode == 0) is works, done.stdout
-    return done.stdout
-
-
-def play(cluster: Cluster, *arguments: str) -> dict[str, int]:
-    """How many tasks of all roles changed something, by host."""
-    screen = run(["ansible-playbook", "site.yml", *arguments], ROLES, cluster.environment())
-    return {
-        host: int(changed) for host, changed in re.findall(r"^(\S+) +: ok=\d+ +changed=(\d+)", screen, re.MULTILINE)
-    }
 
 
 @pytest.mark.parametrize("with_changes", [False, pytest.param(True, marks=pytest.mark.slow)])

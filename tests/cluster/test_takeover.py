@@ -11,12 +11,9 @@ import pytest
 from mesosctl.distribution import bundled
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from mesosctl.model.distribution import Platform
+from tests.cluster.by_hand import ACCEPTED, HOST
 from tests.cluster.conftest import Cluster, eventually, page
 from tests.conftest import LabFactory
-
-HOST = Platform(interpreter="/usr/bin/python3.11", python=(3, 11), architecture="x86_64", libc="glibc 2.36")
-ACCEPTED = ("--accept", "zookeeper-foreign", "--accept", "mesos-foreign")
 
 
 @pytest.fixture

@@ -21,10 +21,10 @@ from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
+from tests.authority import Authority
 from tests.integration.docker_engine import IMAGE, PROGRAMS, make_image
 from tests.integration.programs import WAIT_SECONDS
-from tests.integration.test_access import Site, password
-from tests.integration.test_security import Authority
+from tests.integration.site_with_logins import Site, password
 from tests.logs import assert_no_traceback
 
 MESOSCTL = (sys.executable, "-m", "mesosctl")

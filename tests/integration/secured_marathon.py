@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from mesosctl.shared.logins import LoginEntry, format_logins, hash_password
 from tests.integration.marathon import Answer, Marathon
-from tests.integration.test_security import ACLS, SECRET, Secure, headers
+from tests.integration.secured_site import ACLS, SECRET, Secure, headers
 from tests.logs import assert_no_traceback
 
 _PEOPLE = (LoginEntry("guest", "read"), LoginEntry("ci", "deploy", ("/store",)))

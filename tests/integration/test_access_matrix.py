@@ -22,7 +22,7 @@ import pytest
 
 from mesosctl.shared.logins import LoginEntry
 from tests.integration.programs import WAIT_SECONDS
-from tests.integration.test_access import LOGINS, SECRET, Site, password
+from tests.integration.site_with_logins import LOGINS, SECRET, Site, password
 
 DOCS = Path(__file__).parents[2] / "docs/users.md"
 TABLE = re.compile(r"^\| action \|.*?\n\n", re.MULTILINE | re.DOTALL)

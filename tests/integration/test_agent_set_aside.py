@@ -12,8 +12,8 @@ from mesosctl.runtime.agent.journal import FileChange, apply
 from mesosctl.runtime.protocol.resources import Resource
 from tests.integration.agent import AgentProcess, running_agent
 from tests.integration.fake_master import FakeMaster
-from tests.integration.test_isolation import ended
-from tests.unit.agent.test_agent_recovery import volume
+from tests.integration.isolation import ended
+from tests.unit.agent.restarts import volume
 
 TOO_LONG = volume(f"a_vol#{'d' * 230}#53b04e4d-5a0c-4b52-9c5e-1f0d1c0a7e11")
 

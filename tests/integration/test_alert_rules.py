@@ -12,7 +12,7 @@ import yaml
 
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.monitoring import alertmanager, configuration
-from tests.unit.components.test_alerts import MAIL, PROXY, files, load
+from tests.unit.components.alerting import MAIL, PROXY, files, load
 
 pytestmark = pytest.mark.hosts
 

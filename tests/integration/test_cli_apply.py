@@ -14,12 +14,12 @@ from typing import Any
 import pytest
 
 from mesosctl.errors import ExitCode
+from tests.integration.app_commands import NOWHERE, Cli, sleeper
 from tests.integration.marathon import WAIT_SECONDS, alone, site
 from tests.integration.programs import Programs
+from tests.integration.resident_app import DATABASE, FLAGS, reserved, seen
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.test_cli_app import NOWHERE, Cli, sleeper
-from tests.integration.test_marathon_residency import DATABASE, FLAGS, reserved, seen
-from tests.integration.test_security import SECRET
+from tests.integration.secured_site import SECRET
 
 pytestmark = pytest.mark.slow
 

@@ -17,9 +17,9 @@ from tests import processes
 from tests.integration.laptop import Laptop, laptop
 from tests.integration.programs import WAIT_SECONDS
 from tests.integration.secured_marathon import secured_marathon
-from tests.integration.test_security import SECRET
+from tests.integration.secured_site import SECRET
 from tests.processes import wait_for_processes
-from tests.unit.cli.test_cli import run
+from tests.unit.cli.command_line import run
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="switching users and Docker need root")
 both_kinds = pytest.mark.parametrize("id", ["shop/web", "shop/image"])

@@ -6,11 +6,13 @@ import subprocess
 import sys
 
 from mesosctl.errors import ExitCode
-from tests.integration.test_ingress import SERVER, eventually, site  # noqa: F401
+from tests.integration.ingress_site import SERVER, eventually, site
 from tests.ports import free_port
 
+__all__ = ["site"]  # fixtures
 
-def test_a_tick_means_that_the_url_is_served(site):  # noqa: F811
+
+def test_a_tick_means_that_the_url_is_served(site):
     def apply(labels, *options, code=ExitCode.OK, **fields):
         web = {"id": "/web", "cmd": f"exec {sys.executable} -S -c {shlex.quote(SERVER)}", "cpus": 0.01, "mem": 32}
         web |= {"env": {"RELEASE": "one"}, "labels": labels, **fields}

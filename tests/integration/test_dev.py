@@ -14,14 +14,9 @@ import pytest
 from mesosctl import dev
 from mesosctl.errors import RefusedError
 from tests import processes
+from tests.integration.dev_state import own_state
 
-
-@pytest.fixture(autouse=True)
-def own_state(tmp_path, monkeypatch):
-    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path))
-    yield
-    if cluster := dev.recorded():
-        dev.stop(cluster)
+__all__ = ["own_state"]  # fixtures
 
 
 def call(url, body=None):

@@ -10,9 +10,11 @@ import pytest
 
 from mesosctl import dev
 from mesosctl.errors import ExitCode
+from tests.integration.dev_state import own_state
 from tests.integration.docker_engine import IMAGE, PROGRAMS, make_image
-from tests.integration.test_dev import own_state  # noqa: F401 - a fixture
-from tests.integration.test_marathon_secrets import APP, CONFIG, DIGEST, PASSWORD, digests
+from tests.integration.secret_app import APP, CONFIG, DIGEST, PASSWORD, digests
+
+__all__ = ["own_state"]  # fixtures
 
 pytestmark = pytest.mark.slow
 

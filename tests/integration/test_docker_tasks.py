@@ -22,22 +22,17 @@ from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Env
 from mesosctl.runtime.protocol.resources import Image, Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, HealthCheck, TaskInfo, TaskStatus
 from tests import processes
-from tests.integration.agent import TERMINAL, AgentProcess, eventually
+from tests.integration.agent import AgentProcess, eventually
+from tests.integration.containers import Docker, container, containers_of, ended, remove_containers_of
 from tests.integration.docker_engine import IMAGE, make_image
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
-from tests.integration.test_agent_recovery import CHECKPOINTED, Site, site  # noqa: F401
-from tests.integration.test_task_processes import (
-    KEY,
-    PASSWORD,
-    SECRET_VARIABLE,
-    SECRET_VOLUME,
-    assert_hides_secrets,
-    shown_by,
-)
+from tests.integration.restarting_agent import CHECKPOINTED, Site, site
+from tests.integration.task_secrets import KEY, PASSWORD, SECRET_VARIABLE, SECRET_VOLUME, assert_hides_secrets, shown_by
 from tests.logs import assert_no_traceback
 from tests.ports import TASK_PORTS
 
-Docker = ContainerInfo.DockerInfo
+__all__ = ["site"]  # fixtures
+
 PYTHON = os.path.realpath(sys.executable)
 """The interpreter itself, outside of any virtual environment."""
 MOUNTED = tuple(Parameter("volume", f"{path}:{path}:ro") for path in {"/usr", "/lib", "/lib64", sys.base_prefix})
@@ -70,17 +65,6 @@ def agent(master: FakeMaster, tmp_path: Path) -> Iterator[AgentProcess]:
             remove_containers_of(agent)
 
 
-def containers_of(agent: AgentProcess, *options: str) -> list[str]:
-    label = f"label=mesos.agent.work_dir={agent.work_dir}"
-    command = ["docker", "ps", "-q", "--no-trunc", "--filter", label, *options]
-    return subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
-
-
-def remove_containers_of(agent: AgentProcess) -> None:
-    for container in containers_of(agent, "-a"):
-        subprocess.run(["docker", "rm", "-f", container], check=False, capture_output=True)
-
-
 def resources(**scalars: float) -> tuple[Resource, ...]:
     free = Value.Range(TASK_PORTS[0], TASK_PORTS[-1])
     ports = Resource(name="ports", type=Value.Type.RANGES, ranges=Value.Ranges((free,)))
@@ -88,14 +72,6 @@ def resources(**scalars: float) -> tuple[Resource, ...]:
         Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount)) for name, amount in scalars.items()
     ]
     return (*amounts, ports)
-
-
-def container(docker: Docker | None = None, **fields: Any) -> ContainerInfo:
-    return ContainerInfo(type=ContainerInfo.Type.DOCKER, docker=docker or Docker(IMAGE), **fields)
-
-
-def ended(master: FakeMaster) -> TaskStatus:
-    return master.statuses_until(lambda status: status.state in TERMINAL)[-1]
 
 
 def test_runs_a_command_in_a_container(master: FakeMaster, agent: AgentProcess, tmp_path: Path) -> None:
@@ -365,7 +341,7 @@ def test_orphans_are_killed_at_the_start(master: FakeMaster, tmp_path: Path) -> 
         subprocess.run(["docker", "rm", "-f", "mesos-orphan", "mesos-of-another"], check=False, capture_output=True)
 
 
-def test_tasks_outlive_the_agent(site: Site) -> None:  # noqa: F811
+def test_tasks_outlive_the_agent(site: Site) -> None:
     """One goes on, one ends while there is no agent, the executor of one is killed meanwhile."""
     flags = ("--containerizers=docker,mesos", "--docker_remove_delay=0secs")
     site.start(*flags)

@@ -14,16 +14,17 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.protocol.basics import DurationInfo, ExecutorID, TaskID
+from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, Environment, TTYInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder
 from mesosctl.runtime.protocol.resources import Volume
-from mesosctl.runtime.protocol.tasks import CheckInfo, ExecutorInfo, HealthCheck, TaskInfo, TaskStatus
+from mesosctl.runtime.protocol.tasks import CheckInfo, HealthCheck, TaskStatus
 from tests import processes
-from tests.integration.agent import TERMINAL, AgentProcess, eventually
-from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
+from tests.integration.agent import AgentProcess, eventually
+from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
 from tests.integration.programs import Programs, Scheduler
-from tests.integration.test_agent_recovery import CHECKPOINTED, Site
+from tests.integration.restarting_agent import CHECKPOINTED, Site
+from tests.integration.task_groups import ends, group, member
 from tests.processes import processes_of, wait_for_processes
 
 Reason = TaskStatus.Reason
@@ -117,29 +118,6 @@ def test_checks_over_the_network(site: tuple[FakeMaster, AgentProcess]) -> None:
     assert statuses[-1].task_id.value == "watches"
     for name in ("port", "watches"):
         kill(master, name)
-
-
-def group(*tasks: TaskInfo, name: str = "pod") -> agent_protocol.RunTasks:
-    executor = ExecutorInfo(
-        executor_id=ExecutorID(name),
-        type=ExecutorInfo.Type.DEFAULT,
-        framework_id=FRAMEWORK_ID,
-        shutdown_grace_period=DurationInfo(10**10),
-    )
-    return agent_protocol.RunTasks(FRAMEWORK, tasks, executor, group=True)
-
-
-def member(name: str, command: str, **fields: object) -> TaskInfo:
-    return TaskInfo(name=name, task_id=TaskID(name), agent_id=AGENT_ID, command=CommandInfo(value=command), **fields)
-
-
-def ends(master: FakeMaster, count: int) -> dict[str, TaskStatus]:
-    """The last statuses of so many tasks."""
-    found: dict[str, TaskStatus] = {}
-    while len(found) < count:
-        (*_, status) = master.statuses_until(lambda status: status.state in TERMINAL)
-        found[status.task_id.value] = status
-    return found
 
 
 def test_a_pod_whose_tasks_share_a_volume(site: tuple[FakeMaster, AgentProcess]) -> None:

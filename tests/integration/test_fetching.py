@@ -18,7 +18,7 @@ from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import TaskStatus
 from tests.integration.agent import TERMINAL, AgentProcess, eventually, running_agent
 from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
-from tests.unit.executors.test_fetcher import tar
+from tests.unit.executors.archives import tar
 
 URI = CommandInfo.URI
 Reason = TaskStatus.Reason

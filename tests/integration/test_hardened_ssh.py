@@ -14,7 +14,7 @@ from mesosctl.ansible.inventory import AnsibleInventory
 from mesosctl.model import Host
 from mesosctl.transport.host_key_scan import State, scan
 from tests.integration.sshd import SSHD, Sshd, make_cluster, make_key, user
-from tests.integration.test_transport import Open, failure, key, make_sshd, output, refusal, transport
+from tests.integration.transports import Open, failure, key, make_sshd, output, refusal, transport
 
 __all__ = ["key", "make_sshd", "transport"]
 

@@ -10,47 +10,19 @@ from pathlib import Path
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.agent.containerizer.cgroups import host_hierarchies
 from mesosctl.runtime.agent.disk_usage import used_bytes
 from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
-from mesosctl.runtime.protocol.containers import CommandInfo, ContainerInfo, RLimitInfo
-from mesosctl.runtime.protocol.resources import Resource, Value, Volume
+from mesosctl.runtime.protocol.containers import CommandInfo, RLimitInfo
+from mesosctl.runtime.protocol.resources import Value, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
-from tests.integration.agent import TERMINAL, eventually, running_agent
+from tests.integration.agent import eventually, running_agent
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
+from tests.integration.isolation import ROOT, ended, groups, mesos, needs_cgroups, remove_groups, resources
 from tests.ports import free_port
 
-CGROUPS = "/sys/fs/cgroup"
-ROOT = f"mesosctl-test-{os.getpid()}"
-HAS_CGROUPS = os.geteuid() == 0 and {"cpu", "memory", "pids"} <= host_hierarchies(CGROUPS).keys()
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="isolation needs root")
-needs_cgroups = pytest.mark.skipif(not HAS_CGROUPS, reason="no cgroups here")
 RLimit = RLimitInfo.RLimit
 Reason = TaskStatus.Reason
-
-
-def resources(**scalars: float) -> tuple[Resource, ...]:
-    return tuple(
-        Resource(name=name, type=Value.Type.SCALAR, scalar=Value.Scalar(amount)) for name, amount in scalars.items()
-    )
-
-
-def mesos(**fields: object) -> ContainerInfo:
-    return ContainerInfo(type=ContainerInfo.Type.MESOS, **fields)  # type: ignore[arg-type]
-
-
-def ended(master: FakeMaster) -> TaskStatus:
-    return master.statuses_until(lambda status: status.state in TERMINAL)[-1]
-
-
-def groups() -> list[Path]:
-    found = {hierarchy.path for hierarchy in host_hierarchies(CGROUPS).values()}
-    return [group for path in found for group in path.glob(f"{ROOT}/*/*") if group.is_dir()]
-
-
-def remove_groups() -> None:
-    for path in {hierarchy.path / ROOT for hierarchy in host_hierarchies(CGROUPS).values()}:
-        subprocess.run(["find", str(path), "-depth", "-type", "d", "-delete"], check=False, capture_output=True)
 
 
 GREEDY = "x = bytearray(300 << 20); print('survived')"

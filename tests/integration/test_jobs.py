@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.test_security import SECRET
+from tests.integration.secured_site import SECRET
 
 SMALL = {"cpus": 0.05, "mem": 32}
 

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.test_security import headers
+from tests.integration.secured_site import headers
 
 SMALL = {"cpus": 0.05, "mem": 32}
 

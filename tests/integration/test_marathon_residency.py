@@ -6,28 +6,15 @@ import os
 import signal
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from tests import processes
 from tests.integration.marathon import Marathon, alone, site
 from tests.integration.programs import Programs
+from tests.integration.resident_app import DATABASE, FLAGS, ROLE, another, reserved, seen
 from tests.ports import TASK_PORTS
 from tests.processes import processes_of, wait_for_processes
-
-ROLE = "store"
-FLAGS = ("--disable_ha", "--mesos_role", ROLE, "--mesos_authentication_principal", "marathon")
-DATABASE: dict[str, Any] = {
-    "id": "/db",
-    "cmd": "echo $MESOS_TASK_ID >> data/seen && exec sleep 1000",
-    "cpus": 0.1,
-    "mem": 32,
-    "container": {
-        "type": "MESOS",
-        "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 16}}],
-    },
-}
 
 
 @pytest.fixture(scope="module")
@@ -40,29 +27,6 @@ def programs(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Programs]:
 def marathon(programs: Programs, tmp_path: Path) -> Iterator[Marathon]:
     with alone(tmp_path, programs, *FLAGS) as marathon:
         yield marathon
-
-
-def seen(programs: Programs) -> list[str]:
-    """The tasks that wrote into the volume, of which there is one."""
-    volumes = list((programs.folder / "agent/volumes/roles" / ROLE).glob("*/seen"))
-    return volumes[0].read_text().split() if len(volumes) == 1 else []
-
-
-def reserved(programs: Programs) -> bool:
-    return ROLE in programs.state()["slaves"][0]["reserved_resources"]
-
-
-def another(marathon: Marathon, programs: Programs, before: list[str]) -> list[str]:
-    """When one more task has written: all that have, of which the last one runs."""
-
-    def found() -> list[str] | None:
-        running = [task["id"] for task in marathon.running("/db")]
-        now = seen(programs)
-        return now if len(now) == len(before) + 1 and running == now[-1:] else None
-
-    ids: list[str] = marathon.until(found)
-    assert ids[:-1] == before
-    return ids
 
 
 def test_a_volume_outlives_tasks_agents_and_leaders(marathon: Marathon, programs: Programs) -> None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import base64
-import hashlib
 import signal
 import tempfile
 from collections.abc import Iterator
@@ -12,22 +11,10 @@ from typing import Any
 
 import pytest
 
+from tests.integration.secret_app import APP, CONFIG, DIGEST, PASSWORD, SMALL, SOURCES, VARIABLE, digests
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.test_security import headers
+from tests.integration.secured_site import headers
 
-PASSWORD, CONFIG = b"tr0ub4dor-and-three", b"\xff\0binary-configuration\n"
-SMALL = {"cpus": 0.05, "mem": 32}
-SOURCES = {"secrets": {"pw": {"source": "store/password"}, "ini": {"source": "/store/app.ini"}}}
-VARIABLE = {"PASSWORD": {"secret": "pw"}}
-DIGEST = '{ printf %s "$PASSWORD"; cat conf/app.ini; } | sha256sum; exec sleep 1000'
-APP = {
-    "id": "/store/web",
-    "cmd": DIGEST,
-    "env": VARIABLE,
-    "container": {"volumes": [{"containerPath": "conf/app.ini", "secret": "ini"}]},
-    **SMALL,
-    **SOURCES,
-}
 POD = {
     "id": "/store/pod",
     "environment": VARIABLE,
@@ -57,13 +44,6 @@ def put(marathon: SecuredMarathon, name: str, value: bytes, login: str = "ops") 
 
 def listed(marathon: SecuredMarathon, login: str = "ops") -> dict[str, Any]:
     return {each["name"]: each for each in marathon.get("/v2/secrets", **headers(login)).json["secrets"]}
-
-
-def digests(folder: Path, password: bytes) -> int:
-    """How many tasks have printed the digest of this password and the configuration."""
-    digest = hashlib.sha256(password + CONFIG).hexdigest()
-    outputs = {path.resolve() for path in folder.glob("agent/**/stdout")}
-    return sum(digest in path.read_text() for path in outputs)
 
 
 def test_tasks_get_their_secrets_and_nothing_shows_them(marathon: SecuredMarathon) -> None:

@@ -22,7 +22,7 @@ from pathlib import Path
 import pytest
 
 from mesosctl import dev
-from tests.integration.test_ingress import eventually
+from tests.integration.ingress_site import eventually
 from tests.ports import free_port
 
 RESOLVER, UPSTREAM = "127.0.53.1", "127.0.53.2"

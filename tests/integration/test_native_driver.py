@@ -11,8 +11,8 @@ import pytest
 
 from tests.clients import environment
 from tests.clients.driver import CLIENTS, Framework, task
+from tests.integration.elected_masters import Cluster
 from tests.integration.programs import Programs
-from tests.integration.test_failover import Cluster
 from tests.integration.zookeeper import ZooKeeper
 
 PYTHON = os.environ.get("MESOS_DRIVER_PYTHON", "")

@@ -4,44 +4,26 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from operator import methodcaller
 from unittest.mock import patch
 
 import pytest
 
-from mesosctl.runtime.coordination.address import parse_zookeeper
 from mesosctl.runtime.coordination.registry import DeposedError, TooLargeError
 from mesosctl.runtime.coordination.registry_zookeeper import SHARDS, ZooKeeperStorage
-from mesosctl.runtime.coordination.session import NoAuthError, NoNodeError, ZooKeeperSession
+from mesosctl.runtime.coordination.session import NoAuthError, NoNodeError
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.runtime.stored_data import UnknownFormatError
 from tests import recorded
 from tests.integration.zookeeper import ZooKeeper
+from tests.integration.zookeeper_session import WAIT_SECONDS, connected
 
-WAIT_SECONDS = 60.0
 _paths = itertools.count()
 
 
 @pytest.fixture
 def path() -> str:
     return f"registry-{next(_paths)}"
-
-
-@asynccontextmanager
-async def connected(url: str) -> AsyncIterator[ZooKeeperSession]:
-    changed = asyncio.Event()
-    session = ZooKeeperSession(parse_zookeeper(url), 60.0, changed.set)
-    session.start()
-    async with asyncio.timeout(WAIT_SECONDS):
-        while not session.connected:
-            await changed.wait()
-            changed.clear()
-    try:
-        yield session
-    finally:
-        await session.close()
 
 
 def test_a_successor_finds_what_was_written_and_shuts_the_old_one_out(zookeeper: ZooKeeper, path: str) -> None:

@@ -19,7 +19,7 @@ from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 from tests.authority import Authority
 from tests.integration.agent import eventually
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
-from tests.integration.test_agent_recovery import CHECKPOINTED, SLEEP, Site
+from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site
 
 ASK = """
 import os, time, urllib.error, urllib.request

@@ -11,7 +11,7 @@ from playwright.sync_api import Page, expect
 
 from tests.integration.browser import watched
 from tests.integration.secured_marathon import SecuredMarathon, secured_marathon
-from tests.integration.test_security import SECRET
+from tests.integration.secured_site import SECRET
 
 SMALL = {"cpus": 0.05, "mem": 32}
 TALK = "echo out; echo err >&2"

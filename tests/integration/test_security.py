@@ -11,7 +11,6 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
 
 import aiohttp
 import msgspec
@@ -22,7 +21,6 @@ from playwright.sync_api import HttpCredentials, expect
 from mesosctl.model import Cluster, Host, Mesos, MesosAgent, MesosMaster, Role
 from mesosctl.runtime.framework.errors import FrameworkError
 from mesosctl.runtime.framework.scheduler import Scheduler
-from mesosctl.runtime.http.authentication import basic_header
 from mesosctl.runtime.http.server import serve
 from mesosctl.runtime.protocol.basics import Credential, ExecutorID, TaskID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
@@ -35,12 +33,10 @@ from mesosctl.runtime.tls import client, executor_variables, tls
 from mesosctl.tasks.mesos import service as mesos_service
 from tests.authority import Authority
 from tests.integration.browser import chromium
-from tests.integration.programs import Programs
+from tests.integration.secured_site import ACLS, SECRET, Secure
 
 WAIT_SECONDS = 60.0
-SECRET = "s3cr3t-of-"
 ALIVE = (TaskState.TASK_STAGING, TaskState.TASK_STARTING, TaskState.TASK_RUNNING)
-PRINCIPALS = ("agent", "app", "ops", "guest")
 
 
 OWN_EXECUTOR = """
@@ -66,69 +62,6 @@ while True:
 """
 
 
-class Secure(Programs):
-    """Programs whose API is reached by HTTPS only, by operators who say who they are."""
-
-    def __init__(self, folder: Path) -> None:
-        super().__init__(folder)
-        self.variables = Authority(folder).variables()
-        found = client(self.variables)
-        assert found
-        self.tls = found.context
-        self.credentials = self._file(
-            "credentials", {"credentials": [{"principal": each, "secret": SECRET + each} for each in PRINCIPALS]}
-        )
-
-    def start(self, acls: dict[str, Any]) -> None:
-        readable = ("--authenticate_http_readonly", "--authenticate_http_readwrite", "--no-jsonp")
-        self.start_master(
-            f"--credentials=file://{self.credentials}",
-            "--authenticate_agents",
-            "--authenticate_http_frameworks",
-            "--http_framework_authenticators=basic",
-            f"--acls=file://{self._file('acls', acls)}",
-            *readable,
-        )
-        key = self.folder / "jwt.key"
-        key.write_text("0123456789abcdef0123456789abcdef")
-        key.chmod(0o600)
-        self.start_agent(
-            f"--credential={self._file('credential', {'principal': 'agent', 'secret': SECRET + 'agent'})}",
-            f"--http_credentials={self.credentials}",
-            f"--jwt_secret_key={key}",
-            "--authenticate_http_executors",
-            *readable,
-        )
-
-    def get(self, path: str) -> bytes | None:
-        status, _, body = self.ask(self.master_port, path, "ops")
-        return body if status == 200 else None
-
-    def ask(self, port: int, path: str, principal: str | None) -> tuple[int, str | None, bytes]:
-        """Status, challenge and body."""
-        connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=60, context=self.tls)
-        try:
-            connection.request("GET", path, headers=headers(principal))
-            answer = connection.getresponse()
-            return answer.status, answer.headers["WWW-Authenticate"], answer.read()
-        except OSError:
-            return 0, None, b""
-        finally:
-            connection.close()
-
-    def _file(self, name: str, content: object) -> Path:
-        path = self.folder / name
-        path.write_text(json.dumps(content))
-        path.chmod(0o600)
-        return path
-
-
-def headers(principal: str | None) -> dict[str, str]:
-    if principal is None:
-        return {}
-    return {"Authorization": basic_header(Credential(principal=principal, secret=SECRET + principal))}
-
-
 @pytest.fixture
 def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Secure]:
     programs = Secure(tmp_path)
@@ -136,22 +69,6 @@ def programs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Secure
         monkeypatch.setenv(name, value)
     yield programs
     programs.stop()
-
-
-ACLS = {
-    "register_frameworks": [
-        {"principals": {"values": ["app"]}, "roles": {"values": ["apps"]}},
-        {"principals": {"type": "ANY"}, "roles": {"type": "NONE"}},
-    ],
-    "view_flags": [
-        {"principals": {"values": ["ops"]}, "flags": {"type": "ANY"}},
-        {"principals": {"type": "ANY"}, "flags": {"type": "NONE"}},
-    ],
-    "access_sandboxes": [
-        {"principals": {"values": ["ops"]}, "users": {"type": "ANY"}},
-        {"principals": {"type": "ANY"}, "users": {"type": "NONE"}},
-    ],
-}
 
 
 def resources(**amounts: float) -> tuple[Resource, ...]:

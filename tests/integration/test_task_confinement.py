@@ -16,8 +16,8 @@ from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.resources import Resource, Value
 from tests.integration.agent import running_agent
 from tests.integration.fake_master import FakeMaster
-from tests.integration.test_isolation import HAS_CGROUPS, ROOT, ended, remove_groups
-from tests.unit.agent.test_agent_recovery import volume
+from tests.integration.isolation import HAS_CGROUPS, ROOT, ended, remove_groups
+from tests.unit.agent.restarts import volume
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can run tasks as other users")
 

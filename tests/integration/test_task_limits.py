@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.isolation import ROOT, needs_cgroups, remove_groups
 from tests.integration.marathon import alone, site
-from tests.integration.test_isolation import ROOT, needs_cgroups, remove_groups
 from tests.logs import assert_no_traceback
 
 NOISE = "while sleep 0.05; do printf %0400d 7; done"

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import base64
-import json
 import math
 import os
 import pwd
@@ -19,30 +17,22 @@ import pytest
 from msgspec.structs import replace
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.protocol.basics import DurationInfo, Secret, TaskID
+from mesosctl.runtime.protocol.basics import DurationInfo, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo, Environment, KillPolicy, LinuxInfo
-from mesosctl.runtime.protocol.resources import Value, Volume
+from mesosctl.runtime.protocol.resources import Value
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskStatus
 from tests import processes
-from tests.integration.agent import AgentProcess, eventually, running_agent
+from tests.integration.agent import eventually, running_agent
 from tests.integration.fake_master import FRAMEWORK_ID, FakeMaster
-from tests.integration.test_agent_recovery import CHECKPOINTED, SLEEP, Site, site  # noqa: F401
-from tests.integration.test_executors import ends, group, member
-from tests.integration.test_isolation import ROOT, groups, mesos, needs_cgroups, remove_groups, resources
+from tests.integration.isolation import ROOT, groups, mesos, needs_cgroups, remove_groups, resources
+from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site, site
+from tests.integration.task_groups import ends, group, member
+from tests.integration.task_secrets import KEY, PASSWORD, SECRET_VARIABLE, SECRET_VOLUME, assert_hides_secrets, shown_by
 from tests.processes import processes_of, wait_for_processes
 
+__all__ = ["site"]  # fixtures
+
 WITHOUT_CGROUPS = "--cgroups_hierarchy=/nonexistent"
-PASSWORD, KEY = "correct-horse-battery", "staple-of-the-key-file"
-SECRET_VARIABLE = Environment.Variable(
-    "PASSWORD",
-    Environment.Variable.Type.SECRET,
-    secret=Secret(Secret.Type.VALUE, value=Secret.Value(PASSWORD.encode())),
-)
-SECRET_VOLUME = Volume(
-    Volume.Mode.RO,
-    "etc/key",
-    source=Volume.Source(Volume.Source.Type.SECRET, secret=Secret(Secret.Type.VALUE, value=Secret.Value(KEY.encode()))),
-)
 
 
 def daemon(number: int) -> str:
@@ -56,7 +46,7 @@ def has_daemon(number: int) -> bool:
 
 @pytest.mark.parametrize("tracking", [f"--cgroups_root={ROOT}", WITHOUT_CGROUPS], ids=["cgroup", "subreaper"])
 def test_a_task_ends_with_all_its_processes_after_a_restart_of_the_agent(
-    site: Site,  # noqa: F811
+    site: Site,
     tracking: str,
     request: pytest.FixtureRequest,
 ) -> None:
@@ -111,18 +101,6 @@ def test_a_task_ends_with_all_its_processes_after_a_restart_of_the_agent(
 def open_folder() -> Iterator[Path]:
     with tempfile.TemporaryDirectory() as name:  # other users cannot enter pytest's folders
         yield Path(name)
-
-
-def shown_by(agent: AgentProcess) -> str:
-    """All that the agent says of its tasks."""
-    state = agent.post("/api/v1", {"type": "GET_STATE"})[1].decode()
-    return json.dumps(agent.get("/state")) + state + agent.log.read_text()
-
-
-def assert_hides_secrets(text: str) -> None:
-    for value in (PASSWORD, KEY):
-        assert value not in text
-        assert base64.b64encode(value.encode()).decode() not in text
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can run tasks as another user")

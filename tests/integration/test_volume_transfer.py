@@ -27,8 +27,8 @@ from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_data import copy_volume, fill_volume
 from tests.integration.marathon import Marathon, alone, site
+from tests.integration.resident_app import DATABASE, FLAGS
 from tests.integration.sshd import SSHD, Sshd, make_key
-from tests.integration.test_marathon_residency import DATABASE, FLAGS
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or SSHD is None, reason="needs root and openssh-server")
 

@@ -13,7 +13,7 @@ import yaml
 
 from mesosctl.errors import ExitCode
 from tests.integration.marathon import alone, site
-from tests.integration.test_marathon_residency import DATABASE, FLAGS, another, reserved, seen
+from tests.integration.resident_app import DATABASE, FLAGS, another, reserved, seen
 from tests.ports import free_port
 
 

@@ -27,10 +27,10 @@ from mesosctl.resources.types import File, Service
 from mesosctl.runtime.coordination.registry_zookeeper import READS_AT_ONCE, ZooKeeperStorage
 from mesosctl.tasks.safety_checks import zookeeper_versions
 from mesosctl.tasks.zookeeper import configuration, package, service, snapshots, tls
-from tests.integration.test_registry_zookeeper import connected
 from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
+from tests.integration.zookeeper_session import connected
 from tests.ports import free_port
-from tests.unit.engine.test_facts_zookeeper import FUNCTIONS
+from tests.unit.engine.zookeeper_facts import FUNCTIONS
 
 pytestmark = pytest.mark.slow
 

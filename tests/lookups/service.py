@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from tests.integration.test_ingress import eventually
+from tests.integration.ingress_site import eventually
 from tests.lookups.network import private_network
 from tests.lookups.servers import Behaviour, NameServer, serving
 

@@ -15,7 +15,7 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from tests.cluster.conftest import with_status
-from tests.cluster.test_roles import ROLES, run
+from tests.cluster.playbooks import ROLES, run
 from tests.machines.conftest import Site, SiteFactory
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]

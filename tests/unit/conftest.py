@@ -7,6 +7,10 @@ from ipaddress import ip_address
 import pytest
 from cryptography.hazmat.primitives.serialization import PrivateFormat, pkcs12
 
+from tests.unit.cli.command_line import cli, document
+
+__all__ = ["cli", "document"]  # fixtures
+
 
 def is_elsewhere(connection, address):
     if connection.family not in (socket.AF_INET, socket.AF_INET6) or connection.type != socket.SOCK_STREAM:

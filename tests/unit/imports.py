@@ -23,3 +23,18 @@ def imports_of(path):
             assert not node.level, f"{path} has a relative import, which these tests cannot follow"
             names += [f"{node.module}.{alias.name}" for alias in node.names]
     return tuple(names)
+
+
+SHARED = {"shared"}
+"""Used by both the toolkit and the runtime."""
+
+
+def modules_imported(path):
+    """The modules that a file imports when it runs, also inside functions."""
+    tree = ast.parse(path.read_text())
+    tree.body = [
+        node for node in tree.body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))
+    ]
+    for node in ast.walk(tree):
+        if isinstance(node, ast.ImportFrom) and node.module:
+            yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))

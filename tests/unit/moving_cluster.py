@@ -31,8 +31,7 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import parse_pod, put
 from mesosctl.shared.marathon_model.volume_changes import persistent_volumes
 from mesosctl.support import polling
-from tests.unit.marathon.test_marathon_holds import next_leader
-from tests.unit.marathon.test_marathon_residency import FRAMEWORK, Site
+from tests.unit.marathon.residents import FRAMEWORK, Site, next_leader
 
 WORK_DIR = "/var/lib/mesos/agent"
 ROOM = {"cpus": 8, "mem": 8192, "disk": 10000}

@@ -1,11 +1,10 @@
 """Which package may import which: the toolkit's layers, and the border between toolkit and runtime."""
 
-import ast
 import re
 from pathlib import Path
 
 import mesosctl
-from tests.unit.imports import imports_of
+from tests.unit.imports import SHARED, imports_of, modules_imported
 
 LAYERS = (
     {"errors", "support", "__version__"},
@@ -26,8 +25,6 @@ LAYERS = (
     {"__main__"},
 )
 """The toolkit's packages. Each imports from layers above its own in this list, and from itself."""
-SHARED = {"shared"}
-"""Used by both the toolkit and the runtime."""
 HOME = Path(mesosctl.__file__).parent
 
 
@@ -50,17 +47,6 @@ def test_no_package_imports_one_that_is_built_on_it():
         if level.get(name, -1) >= level[own]
     ]
     assert not wrong
-
-
-def modules_imported(path):
-    """The modules that a file imports when it runs, also inside functions."""
-    tree = ast.parse(path.read_text())
-    tree.body = [
-        node for node in tree.body if not (isinstance(node, ast.If) and "TYPE_CHECKING" in ast.dump(node.test))
-    ]
-    for node in ast.walk(tree):
-        if isinstance(node, ast.ImportFrom) and node.module:
-            yield from (node.module, *(f"{node.module}.{each.name}" for each in node.names))
 
 
 def test_no_command_imports_another():

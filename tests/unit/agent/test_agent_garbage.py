@@ -14,7 +14,7 @@ from mesosctl.runtime.agent.checkpoint import META
 from mesosctl.runtime.agent.sandbox import create_sandbox
 from mesosctl.runtime.agent.sandbox_gc import SandboxGc, allowed_age, mark_ended
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.agent.test_agent_recovery import Disk, first_agent, next_agent
+from tests.unit.agent.restarts import Disk, first_agent, next_agent
 from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, task
 
 WEEK = 7 * 24 * 3600.0

@@ -12,7 +12,7 @@ from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
 from mesosctl.runtime.resources import Resources
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import MASTER, RESOURCES
 
 INFO = AgentInfo(hostname="localhost", resources=Resources.parse(RESOURCES).messages())

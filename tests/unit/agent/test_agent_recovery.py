@@ -10,7 +10,6 @@ import shutil
 import subprocess
 import time
 import uuid
-from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from pathlib import Path
 from typing import Any, cast
@@ -23,7 +22,7 @@ from mesosctl.runtime.agent import journal as journal_module
 from mesosctl.runtime.agent.adopted import UNKNOWN_STATUS
 from mesosctl.runtime.agent.capacity import shortfalls
 from mesosctl.runtime.agent.checkpoint import LATEST, META
-from mesosctl.runtime.agent.journal import FileChange, Journal, apply, replay
+from mesosctl.runtime.agent.journal import Journal, replay
 from mesosctl.runtime.agent.master_link import MasterLink
 from mesosctl.runtime.agent.program import connect
 from mesosctl.runtime.agent.recovery import RecoveredState, RecoveryError, find, take_over
@@ -38,67 +37,16 @@ from mesosctl.runtime.protocol.executor import Call
 from mesosctl.runtime.protocol.resources import Attribute, Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
+from tests.unit.agent.restarts import Disk, KilledError, first_agent, next_agent, run_journal, volume
 from tests.unit.agent_bench import AGENT_ID, CUSTOM, MASTER, Bench, task
 
 Reason = TaskStatus.Reason
 TERMINAL = {TaskState.TASK_FINISHED, TaskState.TASK_FAILED, TaskState.TASK_DROPPED, TaskState.TASK_KILLED}
 
 
-class Disk:
-    """A store that writes at once, until it is told to stop: as far as an agent came that was killed."""
-
-    def __init__(self, folder: Path, limit: float = float("inf")) -> None:
-        self.work_dir = folder
-        self.count = 0
-        self._limit = limit
-
-    @property
-    def agent(self) -> Path:
-        return self.work_dir / META / "slaves" / AGENT_ID.value
-
-    def save(self, path: str, content: bytes) -> None:
-        apply(self.work_dir / META, [FileChange(path, None, content.decode())])
-
-    def register(self, agent_id: str, info: bytes) -> None:
-        self.save(f"slaves/{agent_id}/slave.info", info)
-        latest = self.work_dir / META / LATEST
-        latest.unlink(missing_ok=True)
-        latest.symlink_to(agent_id)
-
-    def put(self, path: str, content: bytes) -> None:
-        self._apply(FileChange(path, None, content.decode()))
-
-    def add(self, path: str, line: bytes) -> None:
-        file = self.agent / path
-        self._apply(FileChange(path, file.stat().st_size if file.exists() else 0, f"{line.decode()}\n"))
-
-    def remove(self, folder: str) -> None:
-        self._apply(FileChange(folder, -1, ""))
-
-    def _apply(self, change: FileChange) -> None:
-        self.count += 1
-        if self.count > self._limit:
-            raise KilledError
-        apply(self.agent, [change])
-
-
-class KilledError(Exception):
-    pass
-
-
-def next_agent(folder: Path, boot_id: str = "b") -> Bench:
-    found = find(str(folder), strict=True, boot_id=boot_id)
-    return Bench(checkpoint=True, store=Disk(folder), found=found)
-
-
 def adopted(bench: Bench, index: int = 0) -> None:
     """Let `records()` of a bench find what is adopted."""
     bench.launched = bench.adopted
-
-
-def first_agent(folder: Path, limit: float = float("inf")) -> Bench:
-    find(str(folder), strict=True, boot_id="b")
-    return Bench(checkpoint=True, store=Disk(folder, limit))
 
 
 def states(statuses: list[TaskStatus]) -> list[str]:
@@ -388,22 +336,6 @@ def test_the_policy_decides_which_reconfiguration_is_compatible(
     assert problem is None or (additive is not None and additive in problem)
 
 
-def run_journal(folder: Path, use: Callable[[Journal], Awaitable[None]]) -> None:
-    async def scenario() -> None:
-        errors: list[Exception] = []
-        journal = Journal(str(folder), errors.append)
-        journal.register("A", b"{}")
-        await use(journal)
-        for _ in range(2):  # the effects of the first round may write again
-            done = asyncio.Event()
-            journal.after(done.set)
-            await asyncio.wait_for(done.wait(), 20)
-        journal.close()
-        assert errors == []
-
-    asyncio.run(scenario())
-
-
 def test_effects_come_in_order_and_after_what_was_written(tmp_path: Path) -> None:
     line = tmp_path / META / "slaves" / "A" / "journal"
     seen: list[tuple[str, int]] = []
@@ -522,21 +454,6 @@ def test_a_found_agent_is_one_that_registered(tmp_path: Path) -> None:
     found = find(str(tmp_path), strict=True, boot_id="b")
     assert found == RecoveredState(None, [], (), rebooted=False)
     assert tmp_path.joinpath(META, "boot_id").read_text() == "b"
-
-
-def volume(name: str, root: str | None = None) -> Resource:
-    (resource,) = Resources.parse("disk:64").messages()
-    info = Resource.ReservationInfo
-    source = Resource.DiskInfo.Source
-    return msgspec.structs.replace(
-        resource,
-        reservations=(info(type=info.Type.DYNAMIC, role="db/main"),),
-        disk=Resource.DiskInfo(
-            persistence=Resource.DiskInfo.Persistence(name),
-            volume=Volume(container_path=f"data/{name}", mode=Volume.Mode.RW),
-            source=source(source.Type.PATH, path=source.Path(root)) if root else None,
-        ),
-    )
 
 
 def keep_volumes(work_dir: str, before: tuple[Resource, ...], now: tuple[Resource, ...]) -> None:

@@ -15,7 +15,7 @@ from mesosctl.runtime.agent.journal import Journal, replay
 from mesosctl.runtime.agent.recovery import find
 from mesosctl.runtime.agent.reserve import ENOUGH, SIZE, Reserve
 from mesosctl.runtime.agent.sandbox_gc import empty_abandoned
-from tests.unit.agent.test_agent_recovery import first_agent, run_journal
+from tests.unit.agent.restarts import first_agent, run_journal
 from tests.unit.agent_bench import task
 
 

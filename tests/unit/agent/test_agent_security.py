@@ -9,25 +9,15 @@ from typing import Any
 import aiohttp
 import pytest
 
-from mesosctl.runtime.agent.tokens import Tokens
 from mesosctl.runtime.authorization import OBJECTS, Acls
-from mesosctl.runtime.http.authentication import Access, Authentication, basic_header
-from mesosctl.runtime.http.logins import Logins
-from mesosctl.runtime.protocol.basics import Credential
 from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.agent.test_agent_endpoints import Web, subscribe, update, with_web
+from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
+from tests.unit.agent.web import Web, subscribe, update, with_web
 from tests.unit.agent_bench import FRAMEWORK_ID, task
-from tests.unit.servers.test_authorization import ANY, NONE, acls, some
+from tests.unit.servers.access import ANY, NONE, acls, some
 
-TOKENS = Tokens(b"key")
-OPS, GUEST = (basic_header(Credential(principal=name, secret="s")) for name in ("ops", "guest"))
 NESTED = ("LAUNCH", "WAIT", "KILL", "REMOVE")
-
-
-def asked(lists: Acls | None = None) -> Authentication:
-    logins = Logins(None, {"ops": ("s",), "guest": ("s",)})
-    return Authentication("agent", "/slave(1)", {Access.READ, Access.WRITE, Access.EXECUTOR}, logins, lists, TOKENS)
 
 
 def with_task(check: Callable[[Web, aiohttp.ClientSession, str], Awaitable[None]], lists: Acls | None = None) -> None:

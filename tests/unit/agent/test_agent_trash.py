@@ -22,8 +22,8 @@ from mesosctl.runtime.agent.volumes import volume_path
 from mesosctl.runtime.authorization import Acls, parse_acls
 from mesosctl.runtime.protocol.resources import Resource, Value, Volume
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.agent.test_agent_endpoints import Web, running
-from tests.unit.agent.test_agent_security import GUEST, OPS, TOKENS, asked
+from tests.unit.agent.logins import GUEST, OPS, TOKENS, asked
+from tests.unit.agent.web import Web, running
 from tests.unit.agent_bench import task
 
 WEEK = 7 * 86400.0

@@ -20,8 +20,10 @@ from mesosctl.shared.marathon_model import (
     versioned,
 )
 from mesosctl.shared.marathon_model.names import DOMAIN, app_names, lost_names, names_of, taken_names, task_name
-from tests.unit.marathon.test_marathon_rights import CONFINED, VOLUME, Run, app, ask, docker, flags, pod, run  # noqa: F401
+from tests.unit.marathon.logins import CONFINED, VOLUME, Run, app, ask, docker, flags, pod, run
 from tests.unit.marathon_api import Api
+
+__all__ = ["flags", "run"]  # fixtures
 
 LONG = "customer-facing-services/recommendation-engine/feature-extraction-worker"
 CUT = "feature-extraction-worker-recommendation-engine-customer-facing"
@@ -60,7 +62,7 @@ def test_no_app_gets_the_name_of_another_groups_task() -> None:
     assert [holder for _, _, holder in taken_names([(None, new)], [victim, new], lambda _: True)] == [victim.id]
 
 
-def test_deploy_gets_new_vips_only_in_its_groups_and_keeps_those_it_has(run: Run) -> None:  # noqa: F811
+def test_deploy_gets_new_vips_only_in_its_groups_and_keeps_those_it_has(run: Run) -> None:
     async def test(api: Api) -> None:
         async def status(login: str, id: str, vip: str, **fields: object) -> int:
             definition = app(id, portDefinitions=[{"labels": {"VIP_0": vip}}], **fields)
@@ -94,7 +96,7 @@ def test_only_an_admin_lifts_a_memory_limit(before: Any, after: dict[str, Any], 
     assert [violation.path for violation in violations] == ([field] if field else [])
 
 
-def test_the_limit_on_memory_holds_for_pods_and_through_the_api(run: Run) -> None:  # noqa: F811
+def test_the_limit_on_memory_holds_for_pods_and_through_the_api(run: Run) -> None:
     async def test(api: Api) -> None:
         unlimited = pod("/shop/p", resourceLimits={"mem": "unlimited"})
         refused = await ask(api, "deploy", "POST", "/v2/pods", unlimited)

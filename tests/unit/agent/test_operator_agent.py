@@ -5,12 +5,13 @@ from __future__ import annotations
 import aiohttp
 import pytest
 
+from mesosctl.runtime.agent.program import PREFIX
 from mesosctl.runtime.http.server import MAX_BODY_BYTES
 from mesosctl.runtime.protocol.agent import Call, Response
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.operator import CommonCall
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.agent.test_agent_endpoints import PREFIX, Web, with_web
+from tests.unit.agent.web import Web, with_web
 from tests.unit.agent_bench import task
 
 CHANGING = {Call.Type.GET_METRICS, Call.Type.GET_CONTAINERS}

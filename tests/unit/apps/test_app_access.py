@@ -11,7 +11,7 @@ from mesosctl.inspection.apps.access import AppAccess, access_of
 from mesosctl.inventory.load import read_bytes
 from mesosctl.operations.apps.events import AppReport, Reached
 from mesosctl.shared.marathon_model.answers.serving import AppUrl
-from tests.unit.apps.test_app_release import Stored
+from tests.unit.apps.stored_apps import Stored
 
 
 def access_before_0_4(settings, folder, *hosts):

@@ -14,8 +14,8 @@ from mesosctl.cli.app.list import list_
 from mesosctl.errors import ExitCode, UsageError
 from mesosctl.settings.references import secret
 from tests.unit.app_server import serving
-from tests.unit.apps.test_app_wait import app, task
-from tests.unit.cli.test_cli import HEAVY, imported_by, run
+from tests.unit.apps.answers import app, task
+from tests.unit.cli.command_line import HEAVY, imported_by, run
 
 APPS = {"apps": [{"id": "/web", "instances": 0}, {"id": "/shop/web"}, {"id": "/shop/db"}]}
 

@@ -4,7 +4,7 @@ import pytest
 
 from mesosctl.cli.output.app_progress import AppLines
 from mesosctl.inspection.apps.waiting import Snapshot
-from tests.unit.apps.test_app_wait import diagnosis, state
+from tests.unit.apps.answers import diagnosis, state
 
 
 @pytest.mark.parametrize(("tasks", "is_waiting"), [([], True), ([{"id": "t", "state": "TASK_RUNNING"}], False)])

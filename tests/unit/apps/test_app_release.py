@@ -9,13 +9,11 @@ from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
-import msgspec
 import pytest
 
 import mesosctl.cli
 from mesosctl.cli.common import about
 from mesosctl.clients import specs
-from mesosctl.clients.answers import EventAnswer, InfoAnswer, Verbatim
 from mesosctl.clients.errors import MarathonError, NotFound
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.state import states
@@ -38,7 +36,7 @@ from mesosctl.shared.marathon_model.answers.verdict import Consequences, GainedA
 from mesosctl.support.text import printable
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
-from tests.unit.apps.test_app_wait import (
+from tests.unit.apps.answers import (
     BEGUN,
     EARLIER,
     LATER,
@@ -51,58 +49,13 @@ from tests.unit.apps.test_app_wait import (
     task,
     waiting,
 )
+from tests.unit.apps.stored_apps import Json, Stored
 
-Json = dict[str, Any]
 VOLUME = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 16}}]}
 
 
 def shown(id: str = "/web", **fields: Any) -> Json:
     return app_json(parse_app({"id": id, "cmd": "serve", **fields}))
-
-
-class Stored:
-    """A Marathon of release 0.1 with these apps, or with these versions of one app, the oldest first."""
-
-    url = "http://marathon"
-
-    def __init__(self, *apps: Json, events: dict[int, str] | None = None, info: Json | None = None) -> None:
-        self._apps = apps
-        self._events = events or {}
-        self._info = {"buildref": "mesosctl"} if info is None else info
-        self.verdict = self.routes = self.names = lambda _: None
-        self.deployments = self.pods = list
-
-    def settings(self) -> InfoAnswer:
-        return msgspec.convert(self._info, InfoAnswer)
-
-    def group(self, id: str) -> Json:
-        return {"id": "/", "apps": list(self._apps), "groups": [{"id": "/shop", "apps": []}]}
-
-    def definitions(self) -> list[Json]:
-        return list(self._apps)
-
-    def apps(self) -> list[Any]:
-        return list(map(answered, self._apps))
-
-    def app(self, id: str) -> Any:
-        for stored in self._apps:
-            if stored["id"] == id:
-                return answered(stored)
-        raise NotFound(f"App '{id}' does not exist")
-
-    pod = app
-
-    def request(self, *_: Any, **__: Any) -> Any:
-        raise NotFound("Not found")
-
-    def versions(self, id: str) -> list[str]:
-        return [str(number) for number in reversed(range(len(self._apps)))]
-
-    def app_at(self, id: str, version: str) -> Json:
-        return self._apps[int(version)]
-
-    def history(self, id: str) -> list[Any]:
-        return [Verbatim(EventAnswer(kind=kind, version=str(number)), {}) for number, kind in self._events.items()]
 
 
 def connected(marathon: Any) -> ClusterConnection:

@@ -6,7 +6,7 @@ import pytest
 
 from mesosctl.errors import MesosctlError
 from mesosctl.operations.apps import restored
-from tests.unit.apps.test_app_wait import answered, queued
+from tests.unit.apps.answers import answered, queued
 
 DECLINED = {"rejectSummaryLastOffers": [{"reason": "UnfulfilledConstraint", "declined": 3, "processed": 3}]}
 

@@ -11,77 +11,25 @@ import pytest
 from mesosctl.clients.answers import DeploymentAnswer, QueueAnswer, ShownSpec
 from mesosctl.clients.errors import NotFound, Unavailable
 from mesosctl.clients.marathon import Deployment
-from mesosctl.clients.state import AppState, states
 from mesosctl.inspection.apps.waiting import EVERY, GRACE, DeploymentError, Snapshot, WaitGoal, snapshots
-from mesosctl.shared.marathon_model.answers.status import AppAnswer
 from mesosctl.transport import TransportError
+from tests.unit.apps.answers import (
+    BEGUN,
+    EARLIER,
+    LATER,
+    Clock,
+    Json,
+    answered,
+    app,
+    diagnosis,
+    failed,
+    queued,
+    state,
+    task,
+    waiting,
+)
 
-BEGUN = "2026-01-31T12:00:00.000Z"
-LATER = "2026-01-31T12:00:09.000Z"
-EARLIER = "2026-01-31T11:00:00.000Z"
 DEPLOYMENT = Deployment("d-1", BEGUN)
-Json = dict[str, Any]
-
-
-def task(state: str = "TASK_RUNNING", *, version: str = BEGUN, alive: bool | None = None, number: int = 1) -> Json:
-    found: Json = {
-        "id": f"web.instance-{number}._app.1",
-        "host": "a1",
-        "ports": [31000 + number],
-        "state": state,
-        "version": version,
-        "stagedAt": version,
-        "slaveId": "S1",
-    }
-    if alive is not None:
-        found["healthCheckResults"] = [{"alive": alive}]
-    return found
-
-
-def app(*tasks: Json, instances: int = 1, **more: Any) -> Json:
-    return {
-        "id": "/web",
-        "instances": instances,
-        "tasks": list(tasks),
-        "version": BEGUN,
-        "versionInfo": {"lastConfigChangeAt": BEGUN},
-        "deployments": [],
-        **more,
-    }
-
-
-def failed(at: str) -> Json:
-    return {"taskId": "t", "state": "TASK_FAILED", "message": "exited with status 3", "host": "a1", "timestamp": at}
-
-
-def waiting(*reasons: tuple[str, int, int], seconds: int = 0, offers: int = 2) -> Json:
-    return {
-        "app": {"id": "/web"},
-        "count": 1,
-        "delay": {"timeLeftSeconds": seconds, "overdue": seconds == 0},
-        "processedOffersSummary": {
-            "processedOffersCount": offers,
-            "rejectSummaryLastOffers": [
-                {"reason": name, "declined": declined, "processed": processed} for name, declined, processed in reasons
-            ],
-        },
-    }
-
-
-def diagnosis(status: str = "running", **more: Any) -> Json:
-    return {"id": "/web", "kind": "app", "status": status, "instances": {}, **more}
-
-
-def answered(shown: Json) -> ShownSpec:
-    return ShownSpec(msgspec.convert(shown, AppAnswer), shown)
-
-
-def queued(items: Any) -> list[QueueAnswer]:
-    return msgspec.convert(items, list[QueueAnswer])
-
-
-def state(shown: Json, item: Json | None = None) -> AppState:
-    return states([answered(shown)], queued([item] if item else []))["/web"]
 
 
 class TestState:
@@ -159,17 +107,6 @@ class Script:
 
     def queue(self) -> list[QueueAnswer]:
         return queued(self._queue)
-
-
-class Clock:
-    def __init__(self) -> None:
-        self.now = 100.0
-
-    def __call__(self) -> float:
-        return self.now
-
-    def sleep(self, seconds: float) -> None:
-        self.now += seconds
 
 
 def followed(

@@ -6,7 +6,7 @@ import pytest
 
 from mesosctl.operations.apps.plans import ChangeKind, SpecChange
 from mesosctl.operations.apps.trashed_data import TrashedData
-from tests.unit.operations.test_volume_commands import trashed
+from tests.unit.operations.sample_volumes import trashed
 
 HOSTNAMES = {"a1": "a1.example", "a2": "a2.example", "a3": "a3.example"}
 OLD, RESTORED = trashed("old"), trashed("good", claim="db#data#")

@@ -4,7 +4,6 @@ import asyncio
 import json
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
-from pathlib import Path
 
 import msgspec
 import pytest
@@ -13,13 +12,11 @@ from aiohttp.test_utils import TestServer
 
 from mesosctl import tasks
 from mesosctl.distribution.offline import requirements
-from mesosctl.facts import Facts
-from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Role
 from mesosctl.runtime.ingress.feed import RouteFeed, usable
 from mesosctl.runtime.ingress.settings import IngressSettings
 from mesosctl.security import certificates, vault
-from mesosctl.shared.marathon_model import App, Group, put
+from mesosctl.shared.marathon_model import Group, put
 from mesosctl.shared.marathon_model.app import PortDefinition
 from mesosctl.shared.marathon_model.ingress import (
     IngressRoute,
@@ -33,32 +30,7 @@ from mesosctl.shared.marathon_model.pod import Pod, PodContainer, PodEndpoint
 from mesosctl.shared.marathon_model.service_ports import assign_service_ports
 from mesosctl.tasks import certificate_expiry
 from mesosctl.tasks.ingress import service
-
-
-def app(id="/shop/web", port=10001, **labels):
-    labels = {f"HAPROXY_{'0_' * (name != 'DEPLOYMENT_GROUP')}{name}": value for name, value in labels.items()}
-    return App(id=id, labels=labels, portDefinitions=(PortDefinition(port),))
-
-
-VALID = {
-    "GROUP": "external",
-    "VHOST": "shop.example",
-    "PORT": "10002",
-    "PATH": "/a",
-    "MODE": "http",
-    "BACKEND_WEIGHT": "1",
-    "REDIRECT_TO_HTTPS": "Yes",
-    "USE_HSTS": "t",
-    "BALANCE": "source",
-    "STICKY": "false",
-    "AUTH": f"Our staff:anna:$6$salt${'a' * 86}",
-    "BACKEND_NETWORK_ALLOWED_ACL": "10.0.0.0/8 ::1",
-    "HTTP_BACKEND_PROXYPASS_PATH": "/a",
-    "HTTP_BACKEND_REVPROXY_PATH": "/a",
-    "DEPLOYMENT_GROUP": "web",
-    "TIMEOUT": "600",
-    "BACKEND_PROTOCOL": "grpc",
-}
+from tests.unit.balancing.samples import FACTS, VALID, app, cluster_of
 
 
 def test_valid_labels_have_no_problem():
@@ -180,14 +152,6 @@ def test_a_marathon_without_state_does_not_remove_the_routes(tmp_path):
         return len(feed.routes)
 
     assert [asyncio.run(routes_after(blank=blank)) for blank in (True, False)] == [1, 0]
-
-
-def cluster_of(text, folder=Path()):
-    hosts = "h1: {roles: [zookeeper, master, marathon], zookeeper_id: 1}, h2: {roles: [agent, ingress]}"
-    return read_bytes(f"{{name: c, secure: true, hosts: {{{hosts}}}, {text}}}".encode(), folder / "inventory.yaml")
-
-
-FACTS = Facts(os_id="rocky", os_version="9.4", family="redhat", init="systemd", package_manager="dnf")
 
 
 def test_labels_cannot_take_the_ports_of_the_cluster():

@@ -29,10 +29,10 @@ from mesosctl.shared.marathon_model.ingress import IngressRoute, Upstream, expos
 from mesosctl.tasks.ingress import service
 from tests.calls import calls
 from tests.server_certificates import chain_for, chain_signed_with_sha1
-from tests.unit.balancing.test_ingress import FACTS, VALID, app, cluster_of
-from tests.unit.marathon.test_marathon_serving import SHOP, Cluster, web
-from tests.unit.marathon.test_verdict import INGRESS, previewed
-from tests.unit.marathon.test_verdict import web as container
+from tests.unit.balancing.samples import FACTS, VALID, app, cluster_of
+from tests.unit.marathon.previews import INGRESS, previewed
+from tests.unit.marathon.previews import web as container
+from tests.unit.marathon.served_apps import SHOP, Cluster, web
 from tests.unit.marathon_api import Api, api_test
 
 IN_GROUP = SHOP | {"HAPROXY_DEPLOYMENT_GROUP": "shop"}

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import importlib
 import json
-import os
 import re
 import subprocess
 import sys
@@ -31,18 +30,7 @@ from mesosctl.model.report import HostFailure, HostReport, Report
 from mesosctl.operations.setup import reset
 from mesosctl.resources.types import Resource
 from mesosctl.tasks import Stage, safety_checks
-
-INVENTORY = """\
-name: demo
-hosts:
-  m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
-  m2: {address: 10.0.0.2, roles: [zookeeper, master, marathon], zookeeper_id: 2}
-  m3: {address: 10.0.0.3, roles: [zookeeper, master, marathon], zookeeper_id: 3}
-  a1: {address: 10.0.0.4, roles: [agent]}
-"""
-
-HEAVY = {"paramiko", "fabric", "rich", "jinja2", "cryptography", "msgspec"}
-"""What the commands that contact no host must not import."""
+from tests.unit.cli.command_line import HEAVY, INVENTORY, imported_by, run
 
 
 @pytest.fixture
@@ -50,28 +38,6 @@ def inventory(tmp_path: Path) -> Path:
     path = tmp_path / "inventory.yaml"
     path.write_text(INVENTORY)
     return path
-
-
-def run(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    """`mesosctl ARGUMENTS`, with no terminal."""
-    return subprocess.run(
-        [sys.executable, "-m", "mesosctl", *arguments],
-        capture_output=True,
-        text=True,
-        stdin=subprocess.DEVNULL,
-        env={**os.environ, **environment},
-        timeout=60,
-    )
-
-
-def imported_by(*arguments: str) -> set[str]:
-    script = (
-        "import sys\nfrom mesosctl.cli import main\ntry:\n    main(sys.argv[1:])\nexcept SystemExit:\n    pass\n"
-        "print('MODULES', *sorted({name.partition('.')[0] for name in sys.modules}))"
-    )
-    done = subprocess.run([sys.executable, "-c", script, *arguments], capture_output=True, text=True, timeout=60)
-    assert "MODULES" in done.stdout, done.stderr
-    return set(done.stdout.rpartition("MODULES")[2].split())
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -1,6 +1,5 @@
 """What commands that change something report: one document, a record in the audit log, and the next step."""
 
-import json
 import socket
 from contextlib import nullcontext
 from pathlib import Path
@@ -10,7 +9,6 @@ import pytest
 import yaml
 
 from mesosctl import lab
-from mesosctl.cli import main
 from mesosctl.cli.setup import check
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.master import Agent
@@ -30,40 +28,9 @@ from mesosctl.problems import Problem
 from mesosctl.security import vault
 from mesosctl.tasks.zookeeper.package import HOME, PINNED_VERSION
 from tests.unit.app_server import serving
-from tests.unit.cli.test_cli import INVENTORY
+from tests.unit.cli.command_line import INVENTORY, PHRASE, SECRET
 from tests.unit.fake_hosts import FakeHosts
-from tests.unit.operations.test_drain import AGENT
-
-SECRET = "not-for-output"
-PHRASE = "--passphrase env:PHRASE"
-
-
-@pytest.fixture
-def cli(tmp_path, monkeypatch, capsys):
-    """Runs a command line and checks its exit code. Returns what it printed."""
-    monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
-    monkeypatch.setenv("PHRASE", SECRET)
-    Path("inventory.yaml").write_text(INVENTORY)
-
-    def run(line, code=0):
-        with pytest.raises(SystemExit) as ended:
-            main(line.split())
-        printed = capsys.readouterr()
-        assert ended.value.code == code, printed.err
-        return printed
-
-    return run
-
-
-@pytest.fixture
-def document(cli):
-    def run(line, code=0):
-        text = cli(f"{line} -o json", code).out
-        assert SECRET not in text
-        return json.loads(text)
-
-    return run
+from tests.unit.operations.agents import AGENT
 
 
 @pytest.fixture

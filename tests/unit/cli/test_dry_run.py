@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from pathlib import Path
 
-import click
 import pytest
 
 from mesosctl.cli import root
 from mesosctl.errors import ExitCode
 from tests.unit.app_server import serving
-from tests.unit.cli.test_cli import INVENTORY, run
+from tests.unit.cli.command_line import INVENTORY, commands, run
 
 READS = {
     *(
@@ -34,16 +32,6 @@ READS = {
     *("job history", "job list", "job logs"),
 }
 LOGINS = {"lab ssh", "ssh"}
-
-
-def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.Command]]:
-    if not isinstance(group, click.Group):
-        yield path.strip(), group
-        return
-    context = click.Context(group)
-    for name in group.list_commands(context):
-        if (found := group.get_command(context, name)) and not found.hidden:
-            yield from commands(found, f"{path} {name}")
 
 
 def test_every_command_that_changes_something_has_it() -> None:

@@ -15,7 +15,6 @@ from mesosctl.transport import TransportError
 from mesosctl.transport.host_key_scan import State
 from tests.demo import readme_inventory
 from tests.unit import fake_hosts
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 
 ADDRESSES = [f"192.0.2.{number}" for number in range(11, 16)]
 STEPS = ("record of", "programs of", "key ", "keystore ")
@@ -43,7 +42,7 @@ def on_a_bare_host(resource):
 
 
 @pytest.fixture
-def mesosctl(cli, hosts):  # noqa: F811
+def mesosctl(cli, hosts):
     Path("inventory.yaml").write_text(readme_inventory(ADDRESSES, "http://proxy.example.com:8080/"))
     return cli
 

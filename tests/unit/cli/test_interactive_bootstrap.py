@@ -10,14 +10,13 @@ from mesosctl.operations.access import agent_logins
 from mesosctl.problems import Problem, Severity
 from mesosctl.tasks import safety_checks
 from mesosctl.transport.host_key_scan import State
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 SERVERS = ["m1", "m2", "m3"]
 
 
 @pytest.fixture
-def mesosctl(cli):  # noqa: F811
+def mesosctl(cli):
     return cli
 
 

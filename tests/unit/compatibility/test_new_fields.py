@@ -8,7 +8,7 @@ from mesosctl.operations.dependents.listing import Listing
 from mesosctl.operations.upgrade.new_fields import casualties, unfinished_changes
 from mesosctl.operations.upgrade.steps import FEATURES
 from mesosctl.shared.marathon_model.answers.residents import Resident
-from tests.unit.compatibility.test_stored_names import outline
+from tests.unit.compatibility.stored_names import outline
 
 RELEASED = Path(__file__).parents[2] / "data/formats/released_fields.txt"
 DEFINITIONS = ("marathon:app:", "marathon:pod:", "marathon:job:")

@@ -17,47 +17,17 @@ from mesosctl.errors import ExitCode
 from mesosctl.facts import assumed
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import alert_delivery
-from mesosctl.inventory.initial import initial, targets
-from mesosctl.inventory.load import read_bytes
 from mesosctl.model import Cluster, Role
-from mesosctl.resources.types import File, FileReverted, ServiceRemoved
+from mesosctl.resources.types import FileReverted, ServiceRemoved
 from mesosctl.settings.references import masks
 from mesosctl.tasks import monitoring_service, ports
 from mesosctl.tasks.components import COMPONENTS
 from mesosctl.tasks.monitoring import alertmanager, component, configuration, programs
 from mesosctl.tasks.proxy import ca
 from mesosctl.tasks.status import HostStatus
+from tests.unit.components.alerting import DEBIAN, LOGIN, MAIL, PROXY, files, inventory, load
 
-DEBIAN = assumed("debian")
 WEBHOOK = {"webhooks": ["http://10.0.0.9/alerts"]}
-LOGIN = {"username": "alerts", "password": "mail-s3cret 🔑"}
-MAIL = {"to": ["ops@example.com"], "from": "alerts@example.com", "server": "smtp.example.com:587", **LOGIN}
-PROXY = {
-    "http": "http://plain.example.com:3128",
-    "https": "http://tls.example.com:3128",
-    "username": "anna",
-    "password": "proxy-s3cret",
-    "no_proxy": {"domains": ["corp.example"], "cidrs": ["192.168.0.0/16"]},
-}
-
-
-def inventory(alerts: Any, *, secure: bool = True, proxy: Any = None, **monitoring: Any) -> dict[str, Any]:
-    """That of `init`, with two monitoring hosts."""
-    document = yaml.safe_load(initial("c", targets(["m1=10.0.0.1", "p1=10.0.0.2"]), secure=secure))
-    for host in document["hosts"].values():
-        host["roles"] = [*host["roles"], "monitoring"]
-    return document | {"monitoring": {"alerts": alerts, **monitoring}, "proxy": proxy}
-
-
-def load(folder: Path, alerts: Any, **options: Any) -> Cluster:
-    loaded = read_bytes(yaml.safe_dump(inventory(alerts, **options)).encode(), folder / "inventory.yaml")
-    assert loaded.cluster, loaded.problems
-    return loaded.cluster
-
-
-def files(cluster: Cluster, host: str = "m1") -> dict[str, File]:
-    resources = monitoring_service.resources(cluster, cluster.host(host), DEBIAN)
-    return {item.path: item for item in resources if isinstance(item, File)}
 
 
 def receiver(cluster: Cluster) -> dict[str, Any]:

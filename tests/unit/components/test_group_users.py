@@ -18,7 +18,7 @@ from mesosctl.settings.mask import Mask
 from mesosctl.shared.logins import LoginEntry
 from mesosctl.shared.marathon_model import parse_app
 from mesosctl.tasks.mesos import configuration, task_user
-from tests.unit.cli.test_cli import INVENTORY
+from tests.unit.cli.command_line import INVENTORY
 
 USERS = TaskUsers("mesos-task", by_group=True)
 HARDENING = "hardening: {task_user: mesos-task, group_users: true}\n"

@@ -16,16 +16,17 @@ from mesosctl.model import Role
 from mesosctl.problems.accepted import Accepted
 from mesosctl.tasks import identity as record
 from mesosctl.tasks.safety_checks.identity import refusals
-from tests.unit.operations.test_runner import (  # noqa: F401
+from tests.unit.operations.every_operation import (
     OPERATIONS,
     changes_through,
-    cli,
     control_machine,
     hosts,
     master,
     mesosctl,
     prepare,
 )
+
+__all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
 NEW = assumed("debian")
 
@@ -143,26 +144,26 @@ def test_renaming_needs_consent():
 
 
 @pytest.mark.parametrize("line", [*OPERATIONS, "plan", "recover secrets -y", "bootstrap -y --limit a1"])
-def test_every_operation_refuses_a_server_of_another_cluster(line, mesosctl, hosts, master):  # noqa: F811
+def test_every_operation_refuses_a_server_of_another_cluster(line, mesosctl, hosts, master):
     prepare(line)
     before, hosts["m3"].facts = control_machine(), set_up(inventory("8", "9"))["192.0.2.9"]
     assert "m3: belongs to another cluster" in mesosctl(line, 4).err
     assert (control_machine(), hosts.written, changes_through(master), hosts.locked) == (before, [], [], [])
 
 
-def test_a_successor_of_another_cluster_is_refused_in_the_dry_run(mesosctl, hosts):  # noqa: F811
+def test_a_successor_of_another_cluster_is_refused_in_the_dry_run(mesosctl, hosts):
     hosts["a2"].facts = set_up(inventory("8", "9"))["192.0.2.9"]
     assert "a2: belongs to another cluster" in mesosctl("replace a1 a2=192.0.2.9 -n", 4).err
 
 
-def test_reset_takes_consent(mesosctl, hosts):  # noqa: F811
+def test_reset_takes_consent(mesosctl, hosts):
     hosts["a1"].facts = set_up(inventory("8", "9"))["192.0.2.9"]
     assert "add --accept other-cluster to `mesosctl reset`" in mesosctl("reset --yes-really demo", 4).err
     mesosctl("reset --yes-really demo --accept other-cluster")
     assert "a1" in hosts.written
 
 
-def test_the_record_is_read_without_a_process_and_written_once(cli, tmp_path):  # noqa: F811
+def test_the_record_is_read_without_a_process_and_written_once(cli, tmp_path):
     cluster = load_inventory(Path("inventory.yaml"))
     [command] = record.resources(cluster, cluster.host("a1"), NEW)
     both = f"{command.apply} && {command.check}".replace(record.PATH, f"{tmp_path}/cluster")

@@ -4,59 +4,24 @@ from __future__ import annotations
 
 import itertools
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 
-from mesosctl.facts import Facts, assumed
+from mesosctl.facts import Facts
 from mesosctl.facts.ownership import ForeignDirectory
 from mesosctl.facts.zookeeper import DataDirectory, ZooKeeperFacts, ZooKeeperProcess
-from mesosctl.model import Cluster, Host, Role, Zookeeper
-from mesosctl.problems import Problem
+from mesosctl.model import Role
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.safety_checks import zookeeper_members
 from mesosctl.tasks.zookeeper import members
+from tests.unit.components.ensembles import DATA, NEW, WRITTEN, cluster, found, member, refused, server
 
-NEW = assumed("debian")
-DATA = "/var/lib/zookeeper"
 CONFIG = "/etc/zookeeper/conf/zoo.cfg"
-WRITTEN = DataDirectory(
-    path=DATA, snapshots=True, logs=True, commits=True, identity="1:1", owner="zookeeper:zookeeper", mount="/"
-)
-
-
-def server(number: int) -> Host:
-    return Host(name=f"z{number}", address=f"10.0.0.{number}", roles=frozenset({Role.ZOOKEEPER}), zookeeper_id=number)
-
-
-def cluster(members: list[int], **settings: object) -> Cluster:
-    zookeeper = Zookeeper(**settings)  # type: ignore[arg-type]
-    hosts = tuple(server(number) for number in members)
-    return Cluster(name="c", path=Path("i"), state_dir=Path("s"), hosts=hosts, zookeeper=zookeeper)
-
-
-def member(number: int, ensemble: list[int], mode: str = "follower", **its: object) -> Facts:
-    """A host whose server mesosctl has set up for an ensemble; an empty ensemble is a standalone server."""
-    settings = {"dataDir": DATA, "clientPort": "2181"}
-    settings |= {f"server.{other}": f"10.0.0.{other}:2888:3888" for other in ensemble}
-    data = replace(WRITTEN, myid=str(number))
-    known = {"config": "read", "ours": True, "settings": settings, "mode": mode, "directories": {DATA: data}}
-    return replace(NEW, zookeeper=ZooKeeperFacts(**{**known, **its}))  # type: ignore[arg-type]
 
 
 def without_data(number: int, ensemble: list[int]) -> Facts:
     """The configuration is in place, and the disk with the data is a new one."""
     return member(number, ensemble, "silent", directories={DATA: DataDirectory(path=DATA)})
-
-
-def found(declared: Cluster, facts: dict[int, Facts]) -> list[Problem]:
-    refusals = safety_checks.refusals(declared, {f"z{number}": its for number, its in facts.items()})
-    assert all(refusal.text and refusal.fix for refusal in refusals)
-    return refusals
-
-
-def refused(members: list[int], facts: dict[int, Facts], **settings: object) -> list[str]:
-    return [refusal.id for refusal in found(cluster(members, **settings), facts)]
 
 
 @pytest.mark.parametrize("mode", ["follower", "silent"])

@@ -2,22 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Role
 from mesosctl.tasks import safety_checks
 from mesosctl.tasks.zookeeper.members import changes, majorities_meet
-from tests.unit.components.test_safety_checks_zookeeper import NEW, cluster, member, server
-
-
-def with_others(members: list[int], *others: int) -> Cluster:
-    """These members, and hosts that have another role."""
-    declared = cluster(members)
-    agents = tuple(replace(server(number), roles=frozenset({Role.AGENT}), zookeeper_id=None) for number in others)
-    return replace(declared, hosts=declared.hosts + agents)
+from tests.unit.components.ensembles import NEW, cluster, member, with_others
 
 
 def steps(declared: Cluster, facts: dict[int, Facts]) -> list[str]:

@@ -8,7 +8,7 @@ import pytest
 
 from mesosctl.model.distribution import Tarball
 from mesosctl.tasks.zookeeper import snapshots
-from tests.unit.components.test_safety_checks_zookeeper import DATA, NEW, member, refused
+from tests.unit.components.ensembles import DATA, NEW, member, refused
 
 THREE = [1, 2, 3]
 

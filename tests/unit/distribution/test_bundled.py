@@ -21,8 +21,7 @@ from mesosctl.facts import Facts, assumed
 from mesosctl.model import Cluster, Host, Proxy, ProxyUrl, Role, Secret
 from mesosctl.model.distribution import Platform
 from mesosctl.tasks.mesos.python import platform_of, python_of
-from tests.unit.imports import imports_of
-from tests.unit.test_layers import SHARED
+from tests.unit.imports import SHARED, imports_of
 
 PACKAGE = Path(mesosctl.__file__).parent
 HERE = Platform(

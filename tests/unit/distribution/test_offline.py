@@ -8,7 +8,6 @@ import re
 import tarfile
 from dataclasses import replace
 from pathlib import Path
-from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
@@ -18,29 +17,18 @@ from mesosctl import tasks
 from mesosctl.cli.setup.bundle import bundle as command
 from mesosctl.distribution.offline import contents, requirements
 from mesosctl.distribution.offline.contents import BundledImage, BundleManifest, OfflineBundle, TargetSystem
-from mesosctl.engine.limit import Limit
 from mesosctl.errors import MesosctlError, RefusedError, UsageError
-from mesosctl.model import Cluster, DockerSettings, Host, Role, Zookeeper
+from mesosctl.model import DockerSettings, Zookeeper
 from mesosctl.model.distribution import MesosPackages, Tarball
 from mesosctl.operations.setup.offline import BundleSource
 from mesosctl.operations.setup.services import start_steps
-from mesosctl.operations.workflow import Step, steps_for
+from mesosctl.operations.workflow import Step
 from mesosctl.problems import Problem, Severity
 from mesosctl.resources.types import Delivery, Packages
 from mesosctl.tasks import Stage
+from tests.unit.distribution.offline_hosts import ROCKY, STEPS, SYSTEM, Looked, cluster
 
-SYSTEM = requirements.named("debian:12", "x86_64")
-ROCKY = requirements.named("rocky:9", "x86_64")
-STEPS = steps_for(Limit(hosts=(), stages=None))
 INDEX = "Package: b\nVersion: 1\nFilename: ./b_1_all.deb\n\nPackage: a\nVersion: 2\nFilename: ./a_2_all.deb\n"
-
-
-def cluster(**changes: Any) -> Cluster:
-    hosts = (
-        Host(name="h1", address="10.0.0.1", roles=frozenset({Role.ZOOKEEPER, Role.MASTER}), zookeeper_id=1),
-        Host(name="h2", address="10.0.0.2", roles=frozenset({Role.AGENT})),
-    )
-    return Cluster(**{"name": "demo", "hosts": hosts, "path": Path(), "state_dir": Path("state"), **changes})
 
 
 @pytest.fixture
@@ -139,29 +127,6 @@ class TestRequirements:
     def test_a_system_that_is_not_known(self) -> None:
         with pytest.raises(UsageError, match="centos:7"):
             requirements.named("centos:7", "x86_64")
-
-
-class Looked:
-    """A run over one fresh Debian 12 host, and the host's answer."""
-
-    def __init__(self, monkeypatch: pytest.MonkeyPatch, host: str, *lines: str, system: TargetSystem = SYSTEM) -> None:
-        from mesosctl.facts.answer import PrintedValues
-
-        def ask_one(*arguments: object, **options: object) -> PrintedValues:
-            answer = PrintedValues("n")
-            for line in lines:
-                answer.line(f"n {line}")
-            return answer
-
-        monkeypatch.setattr("mesosctl.operations.setup.offline.ask_one", ask_one)
-        self.cluster = cluster(distribution="preinstalled")
-        self.facts = {host: requirements.fresh(system)}
-        self.alive = [self.cluster.host(host)]
-        self.options = SimpleNamespace(host_timeout=1)
-
-    def on_hosts(self, stage: str, hosts: list[Host], work: Any, **options: object) -> None:
-        for host in hosts:
-            work(host)
 
 
 def deliveries(source: BundleSource, run: Looked) -> list[Delivery]:

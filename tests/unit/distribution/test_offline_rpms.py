@@ -14,7 +14,7 @@ from mesosctl.distribution.offline.create import BundleMaker
 from mesosctl.distribution.offline.root import SignedRepository
 from mesosctl.errors import RefusedError, UsageError
 from mesosctl.operations.setup.offline import BundleSource
-from tests.unit.distribution.test_offline import ROCKY, STEPS, Looked, cluster
+from tests.unit.distribution.offline_hosts import ROCKY, STEPS, Looked, cluster
 
 TABLE = """\
  Package           Arch    Version          Repository       Size

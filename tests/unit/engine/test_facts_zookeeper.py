@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import subprocess
-from importlib.resources import files
 from pathlib import Path
 
 import pytest
 
-FUNCTIONS = files("mesosctl.facts").joinpath("zookeeper.sh").read_text().partition("\nzk_file=")[0]
+from tests.unit.engine.zookeeper_facts import FUNCTIONS
+
 SERVER = "java\0org.apache.zookeeper.server.quorum.QuorumPeerMain\0/etc/zookeeper/conf/zoo.cfg\0"
 
 

@@ -14,7 +14,7 @@ import pytest
 from mesosctl.distribution.offline import images
 from mesosctl.errors import MesosctlError
 from mesosctl.runtime.docker import open_files
-from tests.unit.executors.test_docker_engine import FakeEngine, Json, with_engine
+from tests.unit.executors.fake_engine import FakeEngine, Json, with_engine
 
 OWN = {"Name": "nofile", "Soft": 10, "Hard": 20}
 CORE = {"Name": "core", "Soft": 0, "Hard": 0}

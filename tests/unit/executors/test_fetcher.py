@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import gzip
-import io
 import os
 import random
 import shutil
@@ -22,6 +21,7 @@ import pytest
 from mesosctl.runtime.fetcher.archives import is_archive
 from mesosctl.runtime.fetcher.plan import FetchError, Item, Plan, basename
 from mesosctl.runtime.fetcher.program import fetch
+from tests.unit.executors.archives import tar
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -56,18 +56,6 @@ def server() -> Iterator[str]:
         yield f"http://127.0.0.1:{server.server_port}"
         server.released.set()  # type: ignore[attr-defined]
         server.shutdown()
-
-
-def tar(path: Path, mode: str, *members: tarfile.TarInfo | tuple[str, bytes]) -> Path:
-    with tarfile.open(path, mode) as archive:  # type: ignore[call-overload]
-        for member in members:
-            if isinstance(member, tarfile.TarInfo):
-                archive.addfile(member)
-            else:
-                entry = tarfile.TarInfo(member[0])
-                entry.size, entry.mode, entry.uid = len(member[1]), 0o4755, 12345
-                archive.addfile(entry, io.BytesIO(member[1]))
-    return path
 
 
 def link(name: str, target: str, kind: bytes = tarfile.SYMTYPE) -> tarfile.TarInfo:

@@ -8,7 +8,6 @@ from unittest.mock import Mock
 import pytest
 
 from mesosctl.transport import TransportError, ssh
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 
 INVENTORY = """\
 name: demo
@@ -28,7 +27,7 @@ def line(minute, service, login, result="done"):
 
 
 @pytest.fixture
-def audit(cli, tmp_path, monkeypatch):  # noqa: F811
+def audit(cli, tmp_path, monkeypatch):
     Path("inventory.yaml").write_text(INVENTORY.format(logs=tmp_path))
     Path("mesos-master.INFO").write_text(
         line(3, "master", "ann") + f"2020-01-01 00:00:00,000 W x: {line(4, 'x', 'eve')}"

@@ -18,7 +18,6 @@ from mesosctl.model.origins import ZooKeeperIds
 from mesosctl.model.state import ClusterState
 from mesosctl.tasks import identity
 from mesosctl.tasks.settle import settled
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 FILE = Path("inventory.yaml")
@@ -32,7 +31,7 @@ def hosts(monkeypatch):
 
 
 @pytest.fixture
-def mesosctl(cli, hosts):  # noqa: F811
+def mesosctl(cli, hosts):
     FILE.write_text(LISTS)
     return cli
 

@@ -7,7 +7,7 @@ from mesosctl.inventory import edit
 from mesosctl.inventory.load import load_inventory
 from mesosctl.settings.references import secret
 from mesosctl.support.text import read_text
-from tests.unit.cli.test_cli import INVENTORY
+from tests.unit.cli.command_line import INVENTORY
 
 
 @pytest.fixture(params=["utf-16-le", "utf-16-be"])

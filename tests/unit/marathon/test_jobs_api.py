@@ -19,17 +19,15 @@ from mesosctl.shared.marathon_model import Setup, ValidationError
 from mesosctl.shared.marathon_model.job import job_app
 from mesosctl.shared.marathon_model.job_admission import admit_job
 from tests.unit import app_server
-from tests.unit.cli.test_cli import run as cli
-from tests.unit.marathon.test_marathon_rights import SECRET, Run, ask, flags, run  # noqa: F401
+from tests.unit.cli.command_line import run as cli
+from tests.unit.marathon.logins import SECRET, Run, ask, flags, run
+from tests.unit.marathon.samples import NIGHTLY, job
 from tests.unit.marathon_api import Api, api_test, serving
 
-NIGHTLY = {"id": "nightly", "cron": "30 2 * * *", "timezone": "Europe/Berlin"}
+__all__ = ["flags", "run"]  # fixtures
+
 JOB = "/v1/jobs/shop.dump"
 TIME = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}\+0000")
-
-
-def job(id: str = "shop.dump", **task: Any) -> dict[str, Any]:
-    return {"id": id, "run": {"cmd": "dump", "cpus": 0.1, "mem": 32, "disk": 0, **task}}
 
 
 @api_test
@@ -148,7 +146,7 @@ def test_every_field_of_the_task_reaches_the_app() -> None:
     assert (app.networks[0].name, app.constraints[0].operator, app.volumes[0].mode) == ("inner", "IS", "RO")
 
 
-def test_deploy_login_keeps_to_its_groups_and_cannot_become_root(run: Run) -> None:  # noqa: F811
+def test_deploy_login_keeps_to_its_groups_and_cannot_become_root(run: Run) -> None:
     async def test(api: Api) -> None:
         for id in ("bank.dump", "shop.root"):
             raw = job(id, user="root", env={"PASSWORD": SECRET}) | {"schedules": [NIGHTLY]}

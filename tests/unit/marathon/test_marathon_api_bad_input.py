@@ -16,26 +16,12 @@ import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
+from tests.unit.marathon.samples import CHANGES
 from tests.unit.marathon_api import Api, api_test, serving
 
 Json = dict[str, Any]
 Check = Callable[[Callable[[Api], Awaitable[None]]], None]
 
-CHANGES = [
-    ("POST", "/v2/apps"),
-    ("PUT", "/v2/apps"),
-    ("PATCH", "/v2/apps"),
-    ("PUT", "/v2/apps/there"),
-    ("PATCH", "/v2/apps/there"),
-    ("PUT", "/v2/apps/there?partialUpdate=false"),
-    ("POST", "/v2/groups"),
-    ("PUT", "/v2/groups"),
-    ("PUT", "/v2/groups/g"),
-    ("PUT", "/v2/groups/g?dryRun=true"),
-    ("POST", "/v2/groups/g/h"),
-    ("POST", "/v2/tasks/delete"),
-    ("POST", "/logging"),
-]
 NEVER_JSON = [
     b"", b"{", b"[1,", b"nul", b"{'a': 1}", b"\x00", b"\xff\xfe{}", b'{"id": "\xff"}', b'{"id": "\\ud800"}', b"{}{}",
     b"[" * 100_000, b'{"a":' * 100_000, b"NaN", b'{"cpus": Infinity}', gzip.compress(b"{}"),

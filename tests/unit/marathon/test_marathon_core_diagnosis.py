@@ -15,41 +15,11 @@ from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import version_text
 from mesosctl.shared.marathon_model.answers.diagnosis import Diagnosis
 from mesosctl.shared.marathon_model.answers.release import PATIENCE, release_failure
-from tests.unit.marathon import test_marathon_pods as pods
-from tests.unit.marathon.test_marathon_residency import Site, database
+from tests.unit.marathon import pods
+from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, diagnosis, launch, told
+from tests.unit.marathon.residents import Site, database
 from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
-
-APP: dict[str, Any] = {"id": "a", "cmd": "x", "cpus": 1, "mem": 10, "backoffSeconds": 12, "backoffFactor": 1}
-CHECK = {"protocol": "HTTP", "gracePeriodSeconds": 0, "intervalSeconds": 5, "timeoutSeconds": 1}
-
-
-def diagnosis(world: World) -> Diagnosis:
-    (only,) = world.marathon.diagnoses()
-    return only
-
-
-def told(world: World) -> tuple[str, str, str]:
-    return diagnosis(world).status, diagnosis(world).cause, diagnosis(world).message
-
-
-def launch(world: World, **more: Any) -> str:
-    (task,) = world.offer(**more)
-    world.status(task.task_id.value)
-    return task.task_id.value
-
-
-def crash(world: World, task: str, message: str = "Command exited with status 3") -> None:
-    world.status(task, TaskState.TASK_FAILED, message=message)
-
-
-def crash_loop(times: int) -> World:
-    world = World()
-    world.put(APP)
-    for _ in range(times):
-        world.clock.advance(25)
-        crash(world, launch(world))
-    return world
 
 
 def test_an_app_without_trouble_has_no_cause() -> None:

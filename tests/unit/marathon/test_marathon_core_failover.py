@@ -7,7 +7,7 @@ from msgspec.structs import replace
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.runtime.marathon.core.structs import Snapshot
 from mesosctl.runtime.protocol.tasks import TaskState
-from tests.unit.marathon.test_marathon_core_recovery import SLEEP, successor
+from tests.unit.marathon.successors import SLEEP, successor
 from tests.unit.marathon_core import World
 
 

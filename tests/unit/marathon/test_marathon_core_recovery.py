@@ -8,22 +8,15 @@ import msgspec
 import pytest
 
 from mesosctl.runtime.marathon.core.conditions import condition_of
-from mesosctl.runtime.marathon.core.effects import (
-    DeploymentAdded,
-    DeploymentRemoved,
-    InstanceChanged,
-    InstanceRemoved,
-    RootChanged,
-)
 from mesosctl.runtime.marathon.core.launch_queue import LaunchDelays
-from mesosctl.runtime.marathon.core.structs import Condition, Goal, Snapshot
+from mesosctl.runtime.marathon.core.structs import Condition, Goal
 from mesosctl.runtime.marathon.options import Options
 from mesosctl.runtime.protocol.basics import TaskID, TimeInfo
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model import App, AppVersionInfo
+from tests.unit.marathon.successors import SLEEP, successor
 from tests.unit.marathon_core import World
 
-SLEEP: dict[str, Any] = {"id": "sleep", "cmd": "sleep 1000", "cpus": 0.1, "mem": 32}
 V1, V2 = "2026-01-01T00:00:00.000Z", "2026-01-02T00:00:00.000Z"
 _Reason = TaskStatus.Reason
 
@@ -301,29 +294,6 @@ def test_the_same_news_again_is_no_news() -> None:
     world.status(task.id, reason=_Reason.REASON_RECONCILIATION)
     assert len(world.effects.events) == before
     assert len(world.running("/sleep")) == 1
-
-
-def stored(world: World) -> Snapshot:
-    """What a store that was told all changes holds."""
-    root, instances, deployments = world.marathon.root, {}, {}
-    for change in world.effects.changes:
-        match change:
-            case RootChanged():
-                root = change.new
-            case InstanceChanged(instance):
-                instances[instance.id] = instance
-            case InstanceRemoved(id):
-                instances.pop(id, None)
-            case DeploymentAdded(deployment):
-                deployments[deployment.id] = deployment
-            case DeploymentRemoved(id):
-                deployments.pop(id, None)
-    return Snapshot(root, tuple(instances.values()), tuple(deployments.values()))
-
-
-def successor(world: World) -> World:
-    """Another leader, at the same time."""
-    return World(snapshot=stored(world), seed=2, start=world.clock.now())
 
 
 def test_another_leader_knows_everything() -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from mesosctl.runtime.marathon.core.effects import ProbeResult
 from mesosctl.shared.marathon_model import apps, config_version
-from tests.unit.marathon.test_marathon_core_simulation import CHECK, RUNNING, STEPS, Cluster
+from tests.unit.marathon.simulation import CHECK, RUNNING, STEPS, Cluster
 
 
 class Upgrades(Cluster):

@@ -4,7 +4,6 @@
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -14,7 +13,6 @@ import pytest
 
 from mesosctl.runtime.flags.marathon import MarathonFlags
 from mesosctl.shared.marathon_model import (
-    Pod,
     Setup,
     ValidationError,
     admit,
@@ -25,19 +23,12 @@ from mesosctl.shared.marathon_model import (
     refusals,
     unknown_fields,
 )
-from mesosctl.shared.marathon_model.app_parser import AppForm
 from mesosctl.shared.marathon_model.field_table import TABLES, Ignored, Implemented, OwnRole, ReadOnly, RefusedField
-from mesosctl.shared.marathon_model.group_parser import GroupForm
 from tests.unit.expected_files import assert_same
+from tests.unit.marathon.fields import FORMS, MINIMAL, VALUES, children, samples, with_field
 
 ROOT = Path(__file__).parents[3]
 UPSTREAM = [tuple(line.split()) for line in (ROOT / "tests/data/marathon-names/fields.txt").read_text().splitlines()]
-FORMS = {"app": types.type_info(AppForm), "pod": types.type_info(Pod), "group": types.type_info(GroupForm)}
-MINIMAL: dict[str, Any] = {
-    "app": {"id": "/a", "cmd": "x"},
-    "pod": {"id": "/p", "containers": [{"name": "c", "exec": {"command": {"shell": "x"}}}]},
-    "group": {"id": "/g"},
-}
 
 
 def is_covered(kind: str, path: str) -> bool:
@@ -45,27 +36,6 @@ def is_covered(kind: str, path: str) -> bool:
     table = TABLES[kind]
     above = (entry for entry, treatment in table.items() if not isinstance(treatment, Implemented))
     return path in table or any(path.startswith(f"{entry}.") for entry in above)
-
-
-def inner_forms(form: types.Type) -> Iterator[types.Type]:
-    """The alternatives of a type, and the items of its lists."""
-    if isinstance(form, types.UnionType):
-        for each in form.types:
-            yield from inner_forms(each)
-    elif isinstance(form, types.VarTupleType):
-        yield from inner_forms(form.item_type)
-    elif not isinstance(form, types.NoneType):
-        yield form
-
-
-def children(form: types.Type) -> dict[str, types.Type]:
-    fields = {}
-    for each in inner_forms(form):
-        if isinstance(each, types.StructType) and not each.array_like:
-            fields |= {field.name: field.type for field in each.fields}
-        elif isinstance(each, types.DictType) and not isinstance(each.value_type, types.AnyType):
-            fields["*"] = each.value_type
-    return fields
 
 
 def leaves(form: types.Type, prefix: str = "") -> Iterator[str]:
@@ -92,74 +62,6 @@ def test_the_parser_and_the_table_know_the_same_fields(kind: str) -> None:
 
 
 # Implemented fields are kept.
-
-REQUIRED: dict[str, Any] = {
-    "container": {"docker": {"image": "i"}},
-    "docker": {"image": "i"},
-    "parameters": {"key": "k", "value": "v"},
-    "fetch": {"uri": "u"},
-    "artifacts": {"uri": "u"},
-    "persistent": {"size": 1},
-    "exec": {"command": {}},
-    "endpoints": {"name": "e"},
-    "volumeMounts": {"name": "v", "mountPath": "m"},
-    "constraints": {"fieldName": "f", "operator": "UNIQUE"},
-    "ports": {"name": "p"},
-    "app volumes": {"containerPath": "c"},
-    "pod volumes": {"name": "v"},
-    "pod http": {"endpoint": "e"},
-    "pod tcp": {"endpoint": "e"},
-}
-"""What an object must contain, by its name."""
-CONTEXT: dict[str, Any] = {
-    "container.portMappings": {"networks": [{"mode": "container/bridge"}]},
-    "container.docker.portMappings": {"networks": [{"mode": "container/bridge"}]},
-    "ipAddress": {"container": {"type": "MESOS"}},
-    "healthChecks.command": {"healthChecks": [{"protocol": "COMMAND"}]},
-}
-"""Fields without which these have no meaning."""
-VALUES: dict[str, tuple[Any, Any]] = {
-    "id": ("/other", "/other"),
-    "dependencies": (["/b"], ["/b"]),
-    "constraints": ([["rack", "LIKE", "r"]],) * 2,
-    "container.volumes.persistent.constraints": ([["path", "LIKE", "r"]],) * 2,
-    "volumes.persistent.constraints": ([["path", "LIKE", "r"]],) * 2,
-    "container.docker.network": ("BRIDGE", "container/bridge"),
-    "uris": (["u"], [{"uri": "u", "extract": False, "executable": False, "cache": False}]),
-    "secrets.*": ({"source": "s"},) * 2,
-    "ports": ([7], [{"port": 7, "protocol": "tcp"}]),
-}
-"""Values that do not follow from the type, as they are sent and as they are shown."""
-
-
-def samples(form: types.Type) -> list[Any]:
-    """Values of a type, of which at least one is not the default."""
-    if isinstance(form, types.UnionType):
-        return [value for each in form.types for value in samples(each)]
-    if isinstance(form, types.VarTupleType):
-        return [[value] for value in samples(form.item_type)]
-    if isinstance(form, types.LiteralType):
-        return list(form.values)
-    known = {types.BoolType: [True, False], types.IntType: [7], types.FloatType: [0.75], types.StrType: ["other"]}
-    return known.get(type(form), [])
-
-
-def is_list(form: types.Type) -> bool:
-    return any(isinstance(each, types.VarTupleType) for each in getattr(form, "types", (form,)))
-
-
-def with_field(kind: str, path: str, value: Any) -> dict[str, Any]:
-    context = next((fields for prefix, fields in CONTEXT.items() if path.startswith(f"{prefix}.")), {})
-    place = definition = copy.deepcopy({**MINIMAL[kind], **context})
-    form: types.Type = FORMS[kind]
-    *above, last = path.split(".")
-    for name in above:
-        form = children(form).get(name, types.AnyType())
-        start = copy.deepcopy(REQUIRED.get(f"{kind} {name}", REQUIRED.get(name, {})))
-        place = place.setdefault(name, [start] if is_list(form) else start)
-        place = place[0] if isinstance(place, list) else place
-    place[last] = value
-    return definition
 
 
 def value_at(definition: Any, path: str) -> Any:

@@ -10,8 +10,8 @@ from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState
 from mesosctl.shared.marathon_model import Group
-from tests.unit.marathon import test_marathon_pods as pods
-from tests.unit.marathon.test_marathon_core_diagnosis import APP, CHECK, crash, crash_loop, launch, told
+from tests.unit.marathon import pods
+from tests.unit.marathon.diagnoses import APP, CHECK, crash, crash_loop, launch, told
 from tests.unit.marathon_api import Api, api_test
 from tests.unit.marathon_core import World
 

@@ -11,7 +11,7 @@ from mesosctl.runtime.marathon.store.archive import Archive
 from mesosctl.runtime.protocol.tasks import TaskState, TaskStatus
 from mesosctl.shared.marathon_model.answers.release import release_failure
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident
-from tests.unit.marathon.test_marathon_residency import Site, database, deployed, running, volume_of
+from tests.unit.marathon.residents import Site, database, deployed, next_leader, running, volume_of
 from tests.unit.marathon_api import Api, api_test
 
 EXPORT = Hold("volume export", 60)
@@ -34,14 +34,6 @@ def settle(site: Site) -> None:
 
 def hosts_with_volumes(site: Site) -> list[str]:
     return sorted(host for host, reservations in site.reserved.items() for _ in reservations)
-
-
-def next_leader(site: Site) -> Site:
-    archive = Archive({}, 50)
-    archive.record(site.effects.changes)
-    leader = Site(snapshot=archive.snapshot(), start=site.clock.now() + 1, seed=len(site.effects.changes))
-    leader.reserved, leader.effects.changes[:0] = site.reserved, site.effects.changes
-    return leader
 
 
 def switch(site: Site, stopped: Resident) -> None:

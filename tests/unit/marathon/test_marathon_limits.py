@@ -14,7 +14,7 @@ from yarl import URL
 from mesosctl.runtime.marathon import event_bus
 from mesosctl.runtime.marathon.api.conventions import MAX_BODY_BYTES
 from mesosctl.shared.marathon_model import admission, validate
-from tests.unit.marathon.test_marathon_api_bad_input import CHANGES
+from tests.unit.marathon.samples import CHANGES
 from tests.unit.marathon_api import Api, api_test, serving
 
 JSON = "application/json"

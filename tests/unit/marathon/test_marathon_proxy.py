@@ -12,26 +12,12 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer, unused_port
 
-from mesosctl.runtime.coordination.address import HostPort
 from mesosctl.runtime.marathon.api.errors import json_errors
 from mesosctl.runtime.marathon.api.proxy import Proxy
-from mesosctl.runtime.marathon.leader import MarathonLeadership
+from tests.unit.marathon.follower import OWN, Follower
 
-OWN = HostPort("127.0.0.1", 7)
 NOT_SENT = ("Accept", "Accept-Encoding", "User-Agent")
 Ask = Callable[..., Awaitable[tuple[int, aiohttp.ClientResponse, bytes]]]
-
-
-class Follower(MarathonLeadership):
-    """It knows who leads: another one."""
-
-    def __init__(self, leader: str) -> None:
-        super().__init__(OWN, None, 1.0)
-        self._other = leader
-
-    @property
-    def leader(self) -> str | None:
-        return self._other
 
 
 async def _leader(request: web.Request) -> web.Response:

@@ -25,24 +25,14 @@ from mesosctl.shared.marathon_model.consequences import ClusterServices
 from mesosctl.shared.marathon_model.edits import requests_of
 from mesosctl.shared.marathon_model.ingress import IngressFacts
 from mesosctl.shared.marathon_model.preview import preview
-from tests.unit.marathon.test_marathon_rights import Run, app, ask, flags, pod, run  # noqa: F401
+from tests.unit.marathon.logins import Run, app, ask, flags, pod, run
+from tests.unit.marathon.previews import LABELS, SERVICES, Json, previewed, web
 from tests.unit.marathon_api import Api, serving
 
-Json = dict[str, Any]
+__all__ = ["flags", "run"]  # fixtures
 
-INGRESS = IngressFacts(has_https=True, service_ports=((10000, 19999),), is_reported=True)
-SERVICES = ClusterServices(INGRESS, has_names=True)
-LABELS = {"HAPROXY_GROUP": "external", "HAPROXY_0_VHOST": "web.example.com"}
 DATA = {"containerPath": "db-data", "mode": "RW", "persistent": {"size": 32}}
 VIP = {"VIP_0": "/shop/web:80"}
-
-
-def web(container: Json | None = None, **fields: object) -> Json:
-    """A served app with an image. A field that is None is left out."""
-    image = {"type": "DOCKER", "docker": {"image": "nginx"}, "portMappings": [{"containerPort": 80}]}
-    whole = {"id": "/shop/web", "networks": [{"mode": "container/bridge"}], "labels": LABELS} | fields
-    whole["container"] = image | (container or {})
-    return {name: value for name, value in whole.items() if value is not None}
 
 
 def labelled(**labels: str) -> Json:
@@ -51,11 +41,6 @@ def labelled(**labels: str) -> Json:
 
 def mount(host_path: str, mode: str = "RW") -> Json:
     return {"containerPath": "/data", "hostPath": host_path, "mode": mode}
-
-
-def previewed(definition: Json, *stored: Json, services: ClusterServices = SERVICES) -> Verdict:
-    change = Change(pods=(definition,)) if "containers" in definition else Change(apps=(definition,))
-    return preview(change, stored, Setup(secrets=True), services)
 
 
 async def judged(api: Api, login: str, change: Change) -> Verdict:
@@ -284,7 +269,7 @@ def job(id: str, **task: object) -> Json:
     return {"id": id, "run": {"cpus": 0.1, "mem": 32, "cmd": "true", **task}}
 
 
-def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run: Run) -> None:  # noqa: F811
+def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run: Run) -> None:
     async def test(api: Api) -> None:
         twins = [app(f"/shop/{name}", labels={"HAPROXY_0_VHOST": "a.example"}) for name in "ab"]
         apps = (app("/bank/web", cpus=-1), app("/shop/bad", cpus=-1), app("/shop/root", user="root"), *twins)
@@ -306,7 +291,7 @@ def test_a_dry_run_reports_the_refusals_of_all_files_with_the_callers_rights(run
     run(test)
 
 
-def test_a_dry_run_is_limited_in_size(run: Run) -> None:  # noqa: F811
+def test_a_dry_run_is_limited_in_size(run: Run) -> None:
     async def test(api: Api) -> None:
         assert (await ask(api, "deploy", "POST", PATH, {"pods": [{}] * (MOST_REQUESTS + 1)})).status == 422
         assert (await ask(api, "deploy", "POST", PATH, {"aps": []})).status == 400
@@ -314,7 +299,7 @@ def test_a_dry_run_is_limited_in_size(run: Run) -> None:  # noqa: F811
     run(test)
 
 
-def test_an_ambiguous_schedule_is_a_warning(run: Run) -> None:  # noqa: F811
+def test_an_ambiguous_schedule_is_a_warning(run: Run) -> None:
     async def test(api: Api) -> None:
         monthly = job("shop.bill") | {"schedules": [{"id": "a", "cron": "0 9 1-7 * 1"}]}
         verdict = await judged(api, "deploy", Change(jobs=(monthly,)))
@@ -427,7 +412,7 @@ async def _real_run(api: Api, login: str, change: Change) -> int | None:
 
 @settings(max_examples=60, suppress_health_check=list(HealthCheck))
 @given(login=st.sampled_from(["admin", "deploy"]), change=_CHANGES)
-def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, change: Change) -> None:  # noqa: F811
+def test_the_dry_run_and_the_real_run_agree(flags: tuple[str, ...], login: str, change: Change) -> None:
     async def test() -> None:
         async with serving(*flags) as api:
             await _furnish(api)

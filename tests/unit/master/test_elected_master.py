@@ -21,7 +21,7 @@ from mesosctl.runtime.protocol.basics import Address, AgentID
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.protocol.recordio import frame
 from tests.unit.fake_server import play, served
-from tests.unit.protocol.test_framework_scheduler import INFO, SUBSCRIBED, PlayedMaster, serving
+from tests.unit.protocol.played_master import INFO, SUBSCRIBED, PlayedMaster, serving
 
 
 def elected(port: int) -> MasterInfo:

@@ -23,8 +23,8 @@ from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.protocol.cluster import AgentInfo, MasterInfo
 from mesosctl.runtime.resources import Resources
 from tests.clock import SimulatedClock
+from tests.unit.master.web import OWN
 
-OWN = MasterInfo(id="own", ip=16777343, port=5050, hostname="one")
 OTHER = MasterInfo(id="other", ip=33554559, port=5051, hostname="two")
 
 

@@ -15,29 +15,10 @@ from mesosctl.runtime.master.views.frameworks import framework_view
 from mesosctl.runtime.protocol.basics import ExecutorID, FrameworkID
 from mesosctl.runtime.protocol.cluster import FrameworkInfo
 from mesosctl.runtime.protocol.errors import Refusal
+from tests.unit.master.partitions import PARTITION_SECONDS, acknowledge, launched, partitioned
 from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, OLD_INFO, Cluster, running
 
-PARTITION_SECONDS = 76
 KINDS = pytest.mark.parametrize("info", [INFO, OLD_INFO], ids=["partition aware", "not aware"])
-
-
-def launched(info: dict[str, Any], *task_ids: str, **options: Any) -> Cluster:
-    """Tasks that run, on an agent that answers no more from now on."""
-    cluster = Cluster(**options)
-    cluster.register()
-    cluster.subscribe(**info)
-    cluster.launch(*task_ids)
-    for task_id in task_ids:
-        cluster.update(task_id, "TASK_RUNNING")
-    cluster.take("s1")
-    return cluster
-
-
-def partitioned(info: dict[str, Any], *task_ids: str, **options: Any) -> Cluster:
-    cluster = launched(info, *task_ids, **options)
-    cluster.clock.advance(PARTITION_SECONDS)
-    cluster.take("s1")
-    return cluster
 
 
 def reconcile(cluster: Cluster, task_id: str, stream: str = "s1", agent_id: str | None = AGENT) -> tuple[str, bool]:
@@ -88,11 +69,6 @@ def test_a_task_that_finished_meanwhile(info: dict[str, Any]) -> None:
     assert reconcile(cluster, "t") == ("TASK_GONE" if info is INFO else "TASK_LOST", False)
     assert tasks_of(cluster) == {"completed_tasks": [("t", "TASK_FINISHED")]}
     assert not cluster.master.state.agents[AGENT].used
-
-
-def acknowledge(cluster: Cluster, uuid: bytes, task_id: str = "t") -> None:
-    body = {"agent_id": {"value": AGENT}, "task_id": {"value": task_id}, "uuid": uuid}
-    cluster.call("s1", "ACKNOWLEDGE", **body)
 
 
 @KINDS

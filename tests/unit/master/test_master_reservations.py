@@ -5,18 +5,16 @@ from __future__ import annotations
 import asyncio
 from typing import Any
 
-import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
 from mesosctl.runtime.master.views.agents import full_agent_view
 from mesosctl.runtime.master.views.metrics import metrics_view
 from mesosctl.runtime.protocol.errors import Refusal
-from mesosctl.runtime.protocol.offers import Offer
+from tests.unit.master.operations import DYNAMIC, operation, perform, resource
 from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster, task
 
 ON_AGENT = f"on agent {AGENT} at slave(1)@127.0.0.1:5051 (localhost)"
-DYNAMIC = {"type": "DYNAMIC", "role": "eng", "principal": "ops"}
 
 
 @pytest.fixture
@@ -30,10 +28,6 @@ def cluster() -> Cluster:
     return cluster
 
 
-def resource(name: str, amount: float, **more: Any) -> dict[str, Any]:
-    return {"name": name, "type": "SCALAR", "scalar": {"value": amount}, **more}
-
-
 def disk(amount: float) -> dict[str, Any]:
     """Reserved to eng."""
     return resource("disk", amount, reservations=[DYNAMIC])
@@ -42,14 +36,6 @@ def disk(amount: float) -> dict[str, Any]:
 def volume(amount: float, persistence_id: str = "v", **more: Any) -> dict[str, Any]:
     mount = {"container_path": "data", "mode": "RW"}
     return disk(amount) | {"disk": {"persistence": {"id": persistence_id}, "volume": mount}} | more
-
-
-def operation(kind: str, **fields: Any) -> Offer.Operation:
-    return msgspec.convert({"type": kind, kind.lower(): fields}, Offer.Operation)
-
-
-def perform(cluster: Cluster, kind: str, **fields: Any) -> None:
-    cluster.master.reservations.perform(AGENT, operation(kind, **fields))
 
 
 def refusal(cluster: Cluster, kind: str, **fields: Any) -> tuple[int, str]:

@@ -12,7 +12,7 @@ from mesosctl.runtime.agent_protocol import Pong, Withheld
 from mesosctl.runtime.protocol.cluster import AgentInfo
 from mesosctl.runtime.protocol.resources import Resource
 from mesosctl.runtime.resources import Resources
-from tests.unit.master.test_master_reservations import DYNAMIC, perform, resource
+from tests.unit.master.operations import DYNAMIC, perform, resource
 from tests.unit.master_cluster import Cluster
 
 SOURCE = {"type": "MOUNT", "mount": {"root": "/mnt/a"}}

@@ -28,11 +28,11 @@ from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.tls import tls
 from mesosctl.shared.logins import LoginEntry
 from tests.authority import Authority
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK, RESOURCES
 from tests.unit.master_cluster import running as task_of
 from tests.unit.native_driver import NativeDriver, Recorded, native_driver, recorded
-from tests.unit.servers.test_logins import write
+from tests.unit.servers.access import write
 
 AGENT_STREAM = "agent"
 

@@ -14,10 +14,10 @@ import pytest
 
 from mesosctl.runtime.http import server
 from mesosctl.runtime.protocol import agent, master
-from tests.unit.agent.test_agent_endpoints import Web, with_web
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.agent.web import Web, with_web
+from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK
-from tests.unit.protocol.test_api_bad_input import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
+from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
 
 AGENT_ID = {"value": AGENT}
 CPUS = {"name": "cpus", "type": "SCALAR", "scalar": {"value": 0.5}}

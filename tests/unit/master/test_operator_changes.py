@@ -9,8 +9,7 @@ from urllib.parse import urlencode
 
 import pytest
 
-from tests.unit.master.test_master_http import Running, body_of, run
-from tests.unit.master.test_operator_master import JSON, ask
+from tests.unit.master.web import JSON, Running, ask, body_of, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK
 from tests.unit.mesos_golden import FOLDER
 

@@ -14,8 +14,8 @@ from mesosctl.runtime.master.operator.subscribers import event_of
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.master import Event
 from mesosctl.runtime.protocol.recordio import RecordDecoder
-from tests.unit.master.test_master_http import Running, run
-from tests.unit.master.test_master_recorded import CALLS, Session
+from tests.unit.master.recorded_session import CALLS, Session
+from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK
 from tests.unit.mesos_golden import exchanges
 

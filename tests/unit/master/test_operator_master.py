@@ -2,15 +2,12 @@
 
 from __future__ import annotations
 
-import json
-from typing import Any
-
 import pytest
 
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.master import Call, Response
 from mesosctl.runtime.protocol.operator import CommonCall
-from tests.unit.master.test_master_http import Running, body_of, run
+from tests.unit.master.web import Running, ask, body_of, run
 from tests.unit.mesos_golden import Exchange, exchanges
 
 Errors = [
@@ -20,15 +17,6 @@ Errors = [
     and each.response["status"] >= 400
     and each.name.partition("/")[2].startswith(("ERR", "GET_"))
 ]
-JSON = {"Content-Type": "application/json"}
-
-
-async def ask(running: Running, kind: str, **fields: Any) -> Any:
-    """The Response to a call, as JSON values; None where the answer is empty."""
-    body = json.dumps({"type": kind, **({kind.lower(): fields} if fields else {})}).encode()
-    answer, text = await running.request("POST", "/api/v1", JSON, body)
-    assert answer.status in (200, 202), text
-    return json.loads(text) if text else None
 
 
 @pytest.mark.parametrize("exchange", Errors, ids=lambda each: each.name.partition("/")[2])

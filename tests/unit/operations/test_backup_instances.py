@@ -24,7 +24,7 @@ from mesosctl.runtime.marathon.core.structs import (
 )
 from mesosctl.runtime.marathon.store import records
 from mesosctl.runtime.marathon.store.records import StoredInstance
-from tests.unit.operations.test_backup_trees import cluster
+from tests.unit.operations.stored_trees import cluster
 
 REASON = instances.hold_reason(0.0)
 HELD = Hold(REASON)

@@ -21,12 +21,11 @@ from mesosctl.operations.upgrade import steps as upgrade
 from mesosctl.problems.accepted import Accepted
 from mesosctl.security import vault
 from mesosctl.shared.marathon_model.answers.residents import Resident
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_workload import APPS, FakeWorkload
 
 
 @pytest.fixture
-def workload(cli, monkeypatch):  # noqa: F811
+def workload(cli, monkeypatch):
     return FakeWorkload(monkeypatch)
 
 
@@ -148,7 +147,7 @@ def test_an_app_on_an_agent_that_is_gone_may_stop(agent, workload):
     assert run(operation) == []
 
 
-def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):  # noqa: F811
+def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeypatch):
     lacks = ["limits", "ingress_policy", "moves"]
     former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
     monkeypatch.setattr(upgrade, "former", lambda run: former)
@@ -166,7 +165,7 @@ def test_a_rollback_names_what_the_previous_release_lacks(workload, cli, monkeyp
     ]
 
 
-def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):  # noqa: F811
+def test_a_rotation_can_pause_while_both_authorities_are_valid(workload, cli, monkeypatch):
     monkeypatch.setattr(secure, "_give_data", Mock())
     monkeypatch.setattr(secure, "_bootstrap", Mock())
     state = ClusterState(load_inventory(Path("inventory.yaml")).state_dir)

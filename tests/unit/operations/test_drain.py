@@ -11,7 +11,7 @@ from mesosctl.clients import master as masters
 from mesosctl.clients import workloads
 from mesosctl.clients.answers import DeploymentAnswer, ShownSpec
 from mesosctl.clients.errors import Locked
-from mesosctl.clients.master import Agent, Master
+from mesosctl.clients.master import Master
 from mesosctl.clients.placement import is_crowded_out
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host
@@ -21,6 +21,7 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.shared.marathon_model.answers.status import AppAnswer, PodAnswer
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
+from tests.unit.operations.agents import AGENT, agent
 
 H3 = Host(name="h3", address="10.0.0.3", roles=frozenset())
 
@@ -30,12 +31,6 @@ def cluster(folder):
     return Cluster(name="c", hosts=hosts, path=folder / "inventory.yaml", state_dir=folder)
 
 
-def agent(name, rack="a", **more):
-    settings = {"deactivated": False, "attributes": {"rack": rack}, "free": {"cpus": 2, "mem": 1024}, **more}
-    return Agent(id=name, hostname=name, endpoint="", state="", **settings)
-
-
-AGENT = agent("h1")
 AGENTS = [AGENT, agent("h2"), agent("h3", rack="b")]
 
 

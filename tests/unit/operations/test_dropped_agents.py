@@ -9,7 +9,6 @@ from mesosctl.clients.master import Agent
 from mesosctl.errors import MesosctlError
 from mesosctl.model.record import Member
 from mesosctl.tasks.record import members
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 ADDRESS = "192.0.2.99"
@@ -21,7 +20,7 @@ def agent(name, *, connected=True):
 
 
 @pytest.fixture
-def mesosctl(cli):  # noqa: F811
+def mesosctl(cli):
     return cli
 
 

@@ -16,8 +16,7 @@ from mesosctl.resources.program import APPLY, PLAN, Mode
 from mesosctl.resources.reader import ResultReader
 from mesosctl.resources.types import File, Resource, Service, ServiceRemoved
 from mesosctl.tasks.zookeeper.members import changes
-from tests.unit.components.test_safety_checks_zookeeper import NEW, member
-from tests.unit.components.test_zookeeper_members import with_others
+from tests.unit.components.ensembles import NEW, member, with_others
 
 
 class Servers:

@@ -14,19 +14,18 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.problems import Problem
 from mesosctl.tasks import COMPONENT_NAMES, safety_checks
 from mesosctl.tasks.safety_checks.check import SafetyCheck, SurveyedRun, stages
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_workload import FakeWorkload
 
 DNSMASQ = NetworkFacts(name_servers=(LocalNameServer("0.0.0.0", "dnsmasq"),))
 
 
 @pytest.fixture
-def workload(cli, monkeypatch):  # noqa: F811
+def workload(cli, monkeypatch):
     return FakeWorkload(monkeypatch)
 
 
 @pytest.fixture
-def mesosctl(cli, workload):  # noqa: F811
+def mesosctl(cli, workload):
     return cli
 
 

@@ -12,7 +12,6 @@ from mesosctl.inspection import status
 from mesosctl.operations.upgrade import steps
 from mesosctl.tasks.status import HostStatus
 from mesosctl.tasks.zookeeper.package import HOME
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 KEPT = "backup of the current version"
@@ -27,7 +26,7 @@ def former(monkeypatch):
 
 
 @pytest.fixture
-def hosts(cli, former, monkeypatch):  # noqa: F811
+def hosts(cli, former, monkeypatch):
     """A cluster with ZooKeeper 3.8.4 whose inventory names 3.9.3."""
     hosts = FakeHosts(monkeypatch)
     monkeypatch.setattr("mesosctl.distribution.tarball.ensure", Mock())
@@ -44,7 +43,7 @@ def hosts(cli, former, monkeypatch):  # noqa: F811
 
 
 @pytest.fixture
-def mesosctl(cli, hosts):  # noqa: F811
+def mesosctl(cli, hosts):
     return cli
 
 
@@ -117,7 +116,7 @@ def test_only_an_upgrade_that_somebody_asked_for_has_to_be_finalized(
 
 
 @pytest.mark.parametrize("line", ["remove m3 --force -n", "replace m3 m4=192.0.2.9 --force -n"])
-def test_a_change_of_hosts_announces_another_version(line, cli, hosts, monkeypatch):  # noqa: F811
+def test_a_change_of_hosts_announces_another_version(line, cli, hosts, monkeypatch):
     monkeypatch.setattr("mesosctl.operations.hosts.replace.scan", lambda *_: [])
     monkeypatch.setattr("mesosctl.operations.apps.drain.Drain._read", lambda drain: {})
     assert "This also changes the version" in cli(line, 2).out

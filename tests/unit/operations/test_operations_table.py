@@ -11,7 +11,6 @@ import inspect
 import pkgutil
 import re
 import socket
-from collections.abc import Callable
 from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import Mock
@@ -21,35 +20,26 @@ import pytest
 
 from mesosctl import operations
 from mesosctl.cli import main, root
-from mesosctl.cli.setup import check
 from mesosctl.clients.apis import ClusterApis
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.clients.master import Agent
 from mesosctl.clients.trash import Holdings, StoredVolume
-from mesosctl.clients.volumes import AgentReport, Task
+from mesosctl.clients.volumes import Task
 from mesosctl.errors import MesosctlError, RefusedError
-from mesosctl.facts import assumed
 from mesosctl.inspection import status
-from mesosctl.inventory.load import load_inventory
 from mesosctl.operations import runner
-from mesosctl.operations.access import users
 from mesosctl.operations.backup import trees, znodes
-from mesosctl.operations.backup import volumes as volume_backup
 from mesosctl.operations.backup.contents import Data
-from mesosctl.operations.base import Operation, Outcome, Plan
+from mesosctl.operations.base import Operation, Outcome
 from mesosctl.operations.events import Events
-from mesosctl.operations.hosts import remove, replace, unlock
-from mesosctl.operations.recovery import recover_quorum, recover_vault, without_backup
-from mesosctl.operations.storage import volume_transfer, volumes
-from mesosctl.operations.upgrade import forward
-from mesosctl.operations.upgrade import steps as upgrade
-from mesosctl.problems import Problem
+from mesosctl.operations.hosts import replace
 from mesosctl.problems.accepted import Accepted
 from mesosctl.shared.marathon_model.answers.residents import Resident, ResidentList, SiteVolume, VolumeSite
 from mesosctl.transport.http import HttpAnswer
-from tests.unit.cli.test_dry_run import commands
+from tests.unit.cli.command_line import commands
 from tests.unit.expected_files import assert_same
 from tests.unit.fake_workload import APPS, INVENTORY, JOBS, FakeWorkload
+from tests.unit.operations.table_rows import PHRASE, ROWS
 
 PAGE = Path(__file__).with_name("operations_table.md")
 HEAD = """\
@@ -70,115 +60,11 @@ cluster with three servers, an ingress on m1, and the agents a1 and a2.
 | command | needs `--accept` | will lose something | fails if these stop working |
 | --- | --- | --- | --- |
 """
-PHRASE = "--passphrase env:PHRASE"
 VOLUME = "db#data#1"
 IDS = [app["id"] for app in APPS]
 
 
-@dataclasses.dataclass
-class Row:
-    line: str
-    when: str = ""
-    prepare: Callable[[FakeWorkload, pytest.MonkeyPatch], object] = lambda workload, patch: None
-
-
-def edited(old, new=""):
-    return lambda workload, patch: workload.edit(old, new)
-
-
-def without_ingress(workload, patch):
-    workload.edit(", ingress]", "]")
-    workload.edit('ingress: {domains: ["*.apps.example"]}', "")
-
-
-def planned(operation, plan=None, *, is_answering=True):
-    """For a plan that needs a state which fake hosts cannot have, and that has no say in the operation's `impact`."""
-
-    def prepare(workload, patch):
-        workload.is_answering = is_answering
-        patch.setattr(operation, "plan", lambda self, context: plan or Plan())
-        patch.setattr(operation, "check", Operation.check)
-
-    return prepare
-
-
-def upgraded_from(*lacks):
-    former = upgrade.Former(releases={"m1": "old"}, zookeepers={}, packages={}, obstacles=[], lacks=lacks)
-    return lambda workload, patch: patch.setattr(upgrade, "former", lambda run: former)
-
-
-def half_removed(workload, patch):
-    remove.departure_marker(load_inventory(Path("inventory.yaml")), "a9").touch()
-
-
-def with_a_newer_app(workload, patch):
-    task = Task("a2", "/plain", "plain.1", "marathon", "F1")
-    patch.setattr(ClusterApis, "agent_reports", lambda *_: [AgentReport("a2", tasks=(task,))])
-
-
-def with_a_finding(workload, patch):
-    finding = Problem("names", ("m1",), "unknown")
-    patch.setattr(check, "_look", lambda session: ([finding], {"m1": assumed("debian")}))
-
-
 OPERATOR_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"
-ROWS = (
-    Row("bootstrap -y"),
-    Row("bootstrap -y", "without secrets", edited("secrets: true", "secrets: false")),
-    Row("bootstrap -y", "without names", edited("enabled: true", "enabled: false")),
-    Row("bootstrap -y", "without the ingress", without_ingress),
-    Row("bootstrap -y", "with other service ports", edited("{domains:", "{service_ports: [20000-20099], domains:")),
-    Row("bootstrap -y", "with another group", edited("{domains:", "{groups: [public], domains:")),
-    Row("bootstrap -y", "with a `task_user`", edited("names:", "hardening: {task_user: tasks}\nnames:")),
-    Row("bootstrap -y", "in which a1 is no agent", edited("4, roles: [agent]", "4, roles: [monitoring]")),
-    Row("start-cluster"),
-    Row("start-cluster", "without the ingress", without_ingress),
-    Row("stop-cluster -y"),
-    Row("restart marathon -y"),
-    Row("check --fix -y", prepare=with_a_finding),
-    Row("secure -y"),
-    Row("secure --rotate -y"),
-    Row("secure --rotate --pause -y"),
-    Row("upgrade -y"),
-    Row("upgrade --finalize -y", prepare=planned(forward.Finalize)),
-    Row("rollback -y", "to 0.3.0", upgraded_from("limits", "serving", "ingress_policy", "moves")),
-    Row("rollback -y", "to 0.2.0", upgraded_from(*upgrade.FEATURES)),
-    Row("drain a1 -y"),
-    Row(
-        "undrain a1",
-        prepare=lambda workload, patch: patch.setattr("mesosctl.operations.apps.drain.Drain.is_unfinished", True),
-    ),
-    Row("patch -y", prepare=lambda workload, patch: patch.setattr("mesosctl.operations.patch.needs.Needs.any", True)),
-    Row("reboot -y"),
-    Row("remove a1 -y"),
-    Row("remove a1 --delete-volumes -y"),
-    Row("remove a1 --force -y"),
-    Row("remove m1 -y"),
-    Row("remove a9 -y", "after an interruption", half_removed),
-    Row("replace a1 a3=192.0.2.9 -y"),
-    Row("replace m1 m4=192.0.2.9 -y"),
-    Row("reset --limit a1 --yes-really demo"),
-    Row("reset --yes-really demo"),
-    Row(f"backup other --volumes {PHRASE} -y", prepare=planned(volume_backup.BackUpWithVolumes)),
-    Row(f"restore file {PHRASE} -y", "of a backup without `/plain`", with_a_newer_app),
-    Row("recover quorum m2 m3 -y", prepare=planned(recover_quorum.RecoverQuorum, is_answering=False)),
-    Row("recover without-backup -y", prepare=planned(without_backup.WithoutBackup, is_answering=False)),
-    Row("recover secrets -y", prepare=planned(recover_vault.RecoverSecrets, recover_vault.RecoveryPlan())),
-    Row("volume export /db db.tar -y", prepare=planned(volume_transfer.ExportVolume)),
-    Row("volume import /db file -y", prepare=planned(volume_transfer.ImportVolume)),
-    Row("volume restore /db -y", prepare=planned(volumes.RestoreVolume)),
-    Row("volume purge /db -y", prepare=planned(volumes.PurgeVolumes)),
-    Row("user add ci --level read -y", prepare=planned(users.AddUser)),
-    Row("user remove ci -y", prepare=planned(users.RemoveUser)),
-    Row("proxy set http://192.0.2.8:3128 -y"),
-    Row("proxy unset -y"),
-    Row("selinux set -y"),
-    Row("keys push"),
-    Row("keys rotate"),
-    Row("keys revoke -y"),
-    Row("keys revoke --operator other.pub"),
-    Row("unlock -y", prepare=planned(unlock.Unlock)),
-)
 
 
 class Observed(BaseException):

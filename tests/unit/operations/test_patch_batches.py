@@ -8,36 +8,17 @@ import pytest
 
 from mesosctl.cli.maintain.patch import _plan_lines
 from mesosctl.clients.jobs import ActiveRun
-from mesosctl.clients.master import Agent
-from mesosctl.clients.workloads import Replica, Workload
-from mesosctl.model import Host, Role
-from mesosctl.operations.patch.batches import Occupancy, largest, next_batch
+from mesosctl.model import Role
+from mesosctl.operations.patch.batches import largest, next_batch
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.operation import PatchPlan
 from mesosctl.operations.patch.planning import Turn
 from mesosctl.shared.marathon_model import Constraint
-
-NAMES = [f"a{number}" for number in range(1, 21)]
-
-
-def host(name, *roles):
-    return Host(name=name, address=name, roles=frozenset({Role.AGENT, *roles}))
+from tests.unit.operations.agents import NAMES, app, host, occupancy
 
 
 def turn(name, *roles, **needs):
     return Turn(host=host(name, *roles), needs=Needs(**{"reboot": "requested", **needs}))
-
-
-def app(id, places, *, pinned="", constraints=(), actions=()):
-    replicas = tuple(Replica(f"{id}.{name}", name, name, ready=True) for name in places)
-    return Workload(id, len(replicas), replicas, constraints, {"cpus": 1}, pinned, actions)
-
-
-def occupancy(*apps, free=None, **more):
-    """`free` has the free CPUs of the agents that have any. Without it, all have plenty."""
-    cpus = dict.fromkeys(NAMES, 100) if free is None else free
-    agents = [Agent(name, name, "", False, "", free={"cpus": cpus.get(name, 0)}) for name in NAMES]
-    return Occupancy(agents, {each.id: each for each in apps}, **more)
 
 
 def batch(placed, turns=None, size=4):

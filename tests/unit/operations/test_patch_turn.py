@@ -10,7 +10,7 @@ from mesosctl.errors import MesosctlError
 from mesosctl.operations.patch import turn as turns
 from mesosctl.operations.patch.needs import Needs
 from mesosctl.operations.patch.planning import Turn
-from tests.unit.operations.test_patch_batches import app, host, occupancy
+from tests.unit.operations.agents import app, host, occupancy
 
 
 class Hosts:

@@ -9,7 +9,6 @@ from mesosctl.facts.answer import PrintedValues
 from mesosctl.inspection import proxy_present, proxy_trial
 from mesosctl.model.report import HostFailure
 from mesosctl.operations import workflow
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
 from tests.unit.fake_hosts import FakeHosts
 
 
@@ -33,7 +32,7 @@ def hosts(monkeypatch):
 
 
 @pytest.fixture
-def proxy(cli, hosts, monkeypatch):  # noqa: F811
+def proxy(cli, hosts, monkeypatch):
     with Path("inventory.yaml").open("a") as inventory:
         inventory.write("proxy: {http: 'http://proxy:3128', username: anna, password: 'env:PHRASE'}\n")
     fake = FakeProxy()
@@ -41,7 +40,7 @@ def proxy(cli, hosts, monkeypatch):  # noqa: F811
     return fake
 
 
-def test_a_refused_login_is_tried_once_and_written_only_if_accepted(cli, hosts, proxy):  # noqa: F811
+def test_a_refused_login_is_tried_once_and_written_only_if_accepted(cli, hosts, proxy):
     proxy.answer = "407 Basic"
     assert "add --accept proxy-login to `mesosctl proxy set`" in cli("proxy set -y", 4).err
     assert (len(proxy.asked_by), hosts.written, hosts.locked) == (1, [], [])
@@ -50,7 +49,7 @@ def test_a_refused_login_is_tried_once_and_written_only_if_accepted(cli, hosts, 
 
 
 @pytest.mark.parametrize(("answer", "warning"), [("error refused", "cannot be reached"), ("403", "forbids")])
-def test_other_answers_are_warnings(cli, hosts, proxy, answer, warning):  # noqa: F811
+def test_other_answers_are_warnings(cli, hosts, proxy, answer, warning):
     proxy.answer = answer
     assert cli("proxy set -y").err.count(warning) == 1
     assert set(proxy.asked_by) == set(hosts.written) == set(hosts)
@@ -66,7 +65,7 @@ def previous(monkeypatch):
 @pytest.mark.usefixtures("previous")
 @pytest.mark.parametrize("command", ["proxy set", "bootstrap"])
 @pytest.mark.parametrize(("answer", "id"), [("error refused", "proxy-unreachable"), ("407 Basic", "proxy-login")])
-def test_a_working_proxy_is_kept_until_accepted(cli, hosts, proxy, command, answer, id):  # noqa: F811
+def test_a_working_proxy_is_kept_until_accepted(cli, hosts, proxy, command, answer, id):
     proxy.answer = answer
     assert f"--accept {id}" in cli(f"{command} -y", 4).err
     assert hosts.written == []
@@ -75,12 +74,12 @@ def test_a_working_proxy_is_kept_until_accepted(cli, hosts, proxy, command, answ
 
 
 @pytest.mark.usefixtures("previous")
-def test_a_dead_proxy_may_replace_a_dead_one(cli, proxy):  # noqa: F811
+def test_a_dead_proxy_may_replace_a_dead_one(cli, proxy):
     proxy.answer = proxy.answer_of_previous = "error refused"
     assert "cannot be reached" in cli("bootstrap -y").err
 
 
-def test_only_a_change_needs_confirmation(cli, hosts, proxy):  # noqa: F811
+def test_only_a_change_needs_confirmation(cli, hosts, proxy):
     cli("proxy set", 64)
     assert hosts.written == []
     cli("proxy set -y")
@@ -91,14 +90,14 @@ def test_only_a_change_needs_confirmation(cli, hosts, proxy):  # noqa: F811
     ("answer", "result", "code"),
     [("503", "accepted", 0), ("401", "login-refused", 1), ("error refused", "unreachable", 1)],
 )
-def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):  # noqa: F811
+def test_proxy_test_reports_the_trial(cli, proxy, answer, result, code):
     proxy.answer = answer
     trials = json.loads(cli("proxy test -o json", code).out)["trials"]
     assert {trial["result"] for of_host in trials.values() for trial in of_host} == {result}
 
 
 @pytest.mark.parametrize(("answer", "is_blamed"), [("407 Basic", True), ("503", False)])
-def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch, answer, is_blamed):  # noqa: F811
+def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch, answer, is_blamed):
     def fail(run, *_, **__):
         run.fail(run.hosts[0], "packages", HostFailure(cause="package-download", message="401 Unauthorized"))
 
@@ -108,14 +107,14 @@ def test_a_failed_download_is_blamed_on_a_refused_login(cli, proxy, monkeypatch,
     assert ("the proxy refused the login" in printed.out + printed.err) is is_blamed
 
 
-def test_unset_says_that_bootstrap_would_set_the_proxy_again(cli, proxy):  # noqa: F811
+def test_unset_says_that_bootstrap_would_set_the_proxy_again(cli, proxy):
     assert "inventory.yaml still declares the proxy" in cli("proxy unset -y").err
 
 
 @pytest.mark.usefixtures("hosts")
-def test_unset_has_no_advice_once_the_inventory_has_no_proxy(cli):  # noqa: F811
+def test_unset_has_no_advice_once_the_inventory_has_no_proxy(cli):
     assert "still declares" not in cli("proxy unset -y").err
 
 
-def test_a_pac_file_is_refused_with_what_to_give_instead(cli, proxy):  # noqa: F811
+def test_a_pac_file_is_refused_with_what_to_give_instead(cli, proxy):
     assert "the proxy that the file names" in cli("proxy set http://proxy/a.pac", 64).err

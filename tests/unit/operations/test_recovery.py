@@ -29,10 +29,10 @@ from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.security import vault
 from mesosctl.tasks.mesos.configuration import agent_flags
 from mesosctl.tasks.safety_checks import zookeeper_members
-from tests.unit.cli.test_cli_outcome import PHRASE, cli  # noqa: F401
-from tests.unit.components.test_safety_checks_zookeeper import DATA, member
+from tests.unit.cli.command_line import PHRASE
+from tests.unit.components.ensembles import DATA, member
 from tests.unit.fake_hosts import FakeHosts
-from tests.unit.operations.test_backup_trees import instance, tree
+from tests.unit.operations.stored_trees import instance, tree
 from tests.unit.refusing_checks import assert_each_check_stops
 
 UUID = uuid.UUID(int=1)
@@ -111,7 +111,7 @@ def zookeeper(monkeypatch):
 
 
 @pytest.fixture
-def hosts(cli, monkeypatch, stored, master, zookeeper):  # noqa: F811
+def hosts(cli, monkeypatch, stored, master, zookeeper):
     """Three servers, and an agent that answers no request, so that its files are read."""
     write_inventory()
     hosts = FakeHosts(monkeypatch)
@@ -127,7 +127,7 @@ def hosts(cli, monkeypatch, stored, master, zookeeper):  # noqa: F811
 
 
 @pytest.fixture
-def mesosctl(cli, hosts):  # noqa: F811
+def mesosctl(cli, hosts):
     return cli
 
 

@@ -21,9 +21,9 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.apps.drain_plan import Moves
 from mesosctl.operations.hosts import replace
 from tests.unit import fake_hosts
-from tests.unit.marathon.test_marathon_residency import database
+from tests.unit.marathon.residents import database
 from tests.unit.moving_cluster import WORK_DIR, Fault, Killed, MovingCluster
-from tests.unit.operations.test_operations_table import ROWS, Row
+from tests.unit.operations.table_rows import ROWS, Row
 
 INVENTORY = """\
 name: demo

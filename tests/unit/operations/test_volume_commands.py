@@ -2,46 +2,20 @@
 
 import dataclasses
 import json
-from unittest.mock import Mock
 
 import pytest
 
-from mesosctl.clients.apis import ClusterApis
-from mesosctl.clients.trash import Holdings, StoredVolume, Trash
+from mesosctl.clients.trash import Trash
 from mesosctl.clients.volumes import Task
-from mesosctl.errors import MesosctlError
 from mesosctl.facts.mesos import MesosFacts
 from mesosctl.transport.http import HttpServer
 from tests.unit.app_server import serving
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
-from tests.unit.operations.test_runner import cluster, hosts, master, mesosctl  # noqa: F401
+from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
+from tests.unit.operations.sample_volumes import UUID, agents, live, report, trashed
+
+__all__ = ["agents", "hosts", "master", "mesosctl"]  # fixtures
 
 pytestmark = pytest.mark.usefixtures("hosts")
-WORK_DIR = "/var/lib/mesos/agent"
-UUID = "c7357586-8a90-4769-ab5c-96adb30d5f5c"
-
-
-def live(app="/db", name="data", number=1, **fields):
-    id = f"{app[1:]}#{name}#{UUID[:-1]}{number}"
-    volume = StoredVolume("a1", app, id, f"{WORK_DIR}/volumes/roles/r/{id}", name, "r", 64.0, disk=WORK_DIR, empty=True)
-    return dataclasses.replace(volume, **fields)
-
-
-def trashed(entry="e1", **fields):
-    return live(number=0, entry=entry, path=f"{WORK_DIR}/volumes/trash/{entry}", since=1.0, expires=2.0, **fields)
-
-
-@pytest.fixture
-def agents(monkeypatch):
-    trash = Mock()
-    monkeypatch.setattr(ClusterApis, "trash", lambda apis: trash)
-    return trash
-
-
-def report(agents, *volumes, tasks=(), silent=False):
-    trash, others = (tuple(each for each in volumes if bool(each.entry) is state) for state in (True, False))
-    agents.holdings.return_value = [Holdings("a1", tasks, others, trash, retention=60)]
-    agents.holdings.return_value += [Holdings("a2", error=MesosctlError("no answer"))] * silent
 
 
 def changes(agents):
@@ -61,7 +35,7 @@ def changes(agents):
         (f"e1 --to {live(number=2).id}", [live(), live(number=2)], ("restore", "e1", live(number=2).id)),
     ],
 )
-def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):  # noqa: F811
+def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):
     report(agents, trashed(), *volumes)
     mesosctl(f"volume restore {words} -n", 2)
     assert not changes(agents)
@@ -81,13 +55,13 @@ def test_a_restore_finds_its_volume(mesosctl, agents, words, volumes, change):  
         (f"e1 --to {live().id}", [], "no agent has a volume"),
     ],
 )
-def test_a_restore_that_is_unsafe_or_ambiguous_is_refused(mesosctl, agents, words, volumes, advice):  # noqa: F811
+def test_a_restore_that_is_unsafe_or_ambiguous_is_refused(mesosctl, agents, words, volumes, advice):
     report(agents, trashed(), *volumes)
     assert advice in mesosctl(f"volume restore {words} -y", 4).err
     assert not changes(agents)
 
 
-def test_a_purge_takes_only_what_it_names(mesosctl, agents):  # noqa: F811
+def test_a_purge_takes_only_what_it_names(mesosctl, agents):
     report(agents, live(), trashed(), trashed("e2"), trashed("e3", app="/other"))
     mesosctl("volume purge -y", 64)
     mesosctl("volume purge e3 nothing -y", 1)
@@ -95,7 +69,7 @@ def test_a_purge_takes_only_what_it_names(mesosctl, agents):  # noqa: F811
     assert changes(agents) == [("purge", "e1"), ("purge", "e2")]
 
 
-def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):  # noqa: F811
+def test_a_silent_agent_is_not_taken_for_an_empty_one(mesosctl, agents):
     report(agents, trashed(), silent=True)
     document = json.loads(mesosctl("volume list -o json", 1).out)
     assert (len(document["volumes"]), document["silent_agents"]) == (1, [{"host": "a2", "error": "no answer"}])
@@ -109,7 +83,7 @@ DELETING = ["reset --data --yes-really demo", "remove a1 -y", "replace a1 a2=192
 
 
 @pytest.mark.parametrize("line", DELETING)
-def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, agents, line):  # noqa: F811
+def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, agents, line):
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
     tasks = (Task("a1", "/unknown", "unknown.1", "marathon", "f"),)
     report(agents, live(), trashed(), live("/big", path="/disks/b"), tasks=tasks)
@@ -121,7 +95,7 @@ def test_what_the_agent_reports_is_listed_before_it_is_deleted(mesosctl, hosts, 
 
 
 @pytest.mark.parametrize(("options", "deletes"), [("--data", True), ("", False)])
-def test_the_work_dir_of_a_stopped_agent_is_listed(mesosctl, hosts, agents, options, deletes):  # noqa: F811
+def test_the_work_dir_of_a_stopped_agent_is_listed(mesosctl, hosts, agents, options, deletes):
     on_disk = MesosFacts(tasks=(f"db.{UUID}",), volume_paths=(live().path,), trash_paths=(trashed().path,))
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, mesos=on_disk)
     screen = mesosctl(f"reset {options} --yes-really demo").out

@@ -12,16 +12,7 @@ import pytest
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.operations.storage import volume_file
 from mesosctl.operations.storage.volume_file import BLOCK, TarSource, TarTarget
-
-ROWS = b"row\n" * 600_000
-
-
-def plain_tar() -> bytes:
-    file, rows = io.BytesIO(), tarfile.TarInfo("rows")
-    rows.size = len(ROWS)
-    with tarfile.open(fileobj=file, mode="w") as archive:
-        archive.addfile(rows, io.BytesIO(ROWS))
-    return file.getvalue()
+from tests.unit.operations.sample_volumes import ROWS, plain_tar
 
 
 def exported() -> bytes:

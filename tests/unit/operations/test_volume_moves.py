@@ -15,10 +15,11 @@ from mesosctl.operations.apps.drain import Drain
 from mesosctl.operations.context import Context, Ledger
 from mesosctl.operations.storage import volume_moves
 from mesosctl.transport import TransportError
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
-from tests.unit.marathon.test_marathon_residency import database
+from tests.unit.marathon.residents import database
 from tests.unit.moving_cluster import ROOM, Fault, Killed, MovingCluster
-from tests.unit.operations.test_runner import cluster, hosts, master, mesosctl  # noqa: F401
+from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
+
+__all__ = ["hosts", "master", "mesosctl"]  # fixtures
 
 INVENTORY = """\
 name: demo
@@ -48,7 +49,7 @@ POD = {
 
 
 @pytest.fixture
-def world(mesosctl, hosts, monkeypatch):  # noqa: F811
+def world(mesosctl, hosts, monkeypatch):
     Path("inventory.yaml").write_text(INVENTORY)
     hosts["a1"].facts = dataclasses.replace(hosts["a1"].facts, running=frozenset({"mesos-agent"}))
     return MovingCluster(monkeypatch)
@@ -141,7 +142,7 @@ def test_a_copy_during_which_the_hold_expired_is_never_used(world):
     assert_moved(world, instances)
 
 
-def test_the_original_stays_while_the_app_is_unhealthy_and_is_not_copied_again(mesosctl, world):  # noqa: F811
+def test_the_original_stays_while_the_app_is_unhealthy_and_is_not_copied_again(mesosctl, world):
     world.deploy(database(**CHECKED))
     instances, world.is_healthy = world.site.marathon.instances(), False
     assert "the original has been kept" in mesosctl("remove a1 -y --timeout 10", 1).err
@@ -151,7 +152,7 @@ def test_the_original_stays_while_the_app_is_unhealthy_and_is_not_copied_again(m
     assert_moved(world, instances)
 
 
-def test_a_failed_copy_leaves_the_app_running_where_it_was(mesosctl, world):  # noqa: F811
+def test_a_failed_copy_leaves_the_app_running_where_it_was(mesosctl, world):
     def fail(*_):
         raise MesosctlError("the disk is full")
 
@@ -162,7 +163,7 @@ def test_a_failed_copy_leaves_the_app_running_where_it_was(mesosctl, world):  # 
     assert [task.volumes for task in world.tasks.values()] == [world.volumes("a1")] == [list(world.rows)]
 
 
-def test_an_agent_that_does_not_reserve_is_passed_over_and_none_at_all_deletes_nothing(mesosctl, world):  # noqa: F811
+def test_an_agent_that_does_not_reserve_is_passed_over_and_none_at_all_deletes_nothing(mesosctl, world):
     world.deploy(database())
     instances, tasks, world.offering = world.site.marathon.instances(), set(world.tasks), ["a1"]
     assert "no other agent has room for /db" in mesosctl("remove a1 -y --timeout 5", 1).err
@@ -172,7 +173,7 @@ def test_an_agent_that_does_not_reserve_is_passed_over_and_none_at_all_deletes_n
     assert_moved(world, instances)
 
 
-def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):  # noqa: F811
+def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):
     huge = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 6000}}]}
     world.deploy(database(), database(id="/pinned", constraints=[["hostname", "IS", "a1"]]))
     world.deploy(database(id="/huge", container=huge))
@@ -199,7 +200,7 @@ def test_the_plan_says_what_moves_and_why_the_rest_cannot(mesosctl, world):  # n
         ({"free": {**ROOM, "mem": 1}}, "no other agent has enough free memory"),
     ],
 )
-def test_a_volume_that_cannot_move_now_waits_until_it_can(mesosctl, world, state, reason):  # noqa: F811
+def test_a_volume_that_cannot_move_now_waits_until_it_can(mesosctl, world, state, reason):
     world.deploy(database(constraints=[["hostname", "LIKE", "a1|a2"]]))
     instances, target = world.site.marathon.instances(), world.agents.pop("a2")
     if state:
@@ -210,7 +211,7 @@ def test_a_volume_that_cannot_move_now_waits_until_it_can(mesosctl, world, state
     assert_moved(world, instances)
 
 
-def test_idle_reservations_and_siblings_in_the_way_delete_nothing(mesosctl, world):  # noqa: F811
+def test_idle_reservations_and_siblings_in_the_way_delete_nothing(mesosctl, world):
     huge = {"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 6000}}]}
     world.deploy(database(id="/huge", container=huge), database(instances=3, constraints=[["hostname", "UNIQUE"]]))
     for host in ("a2", "a3"):
@@ -254,7 +255,7 @@ def test_the_volumes_of_a_drained_agent_move(world):
 
 
 @pytest.mark.parametrize("option", ["--force", "--delete-volumes"])
-def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, world, option):  # noqa: F811
+def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, world, option):
     world.deploy(database(), database(id="/idle"))
     world.deploy({"id": "/idle", "instances": 0})
     world.agents.pop("a1")
@@ -266,7 +267,7 @@ def test_the_volume_of_a_silent_agent_is_given_up_only_explicitly(mesosctl, worl
     assert len(world.tasks) == 2
 
 
-def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # noqa: F811
+def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):
     def refuse(*_):
         raise TransportError("refused", "connection refused", host="m1")
 
@@ -275,7 +276,7 @@ def test_volumes_are_not_deleted_because_marathon_is_down(mesosctl, world):  # n
     assert "--delete-volumes" in mesosctl("remove a1 -y", 4).err
 
 
-def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):  # noqa: F811
+def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world, monkeypatch):
     def unknown_route(*_):
         raise NotFound("URI not found")
 
@@ -299,7 +300,7 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
         ("volume purge /db -y", "have no trash"),
     ],
 )
-def test_what_apaches_agents_cannot_do_is_refused_before_the_app_stops(mesosctl, world, command, reason):  # noqa: F811
+def test_what_apaches_agents_cannot_do_is_refused_before_the_app_stops(mesosctl, world, command, reason):
     world.deploy(database())
     before = list(world.site.marathon.instances())
     Path("db.tar").write_bytes(bytes(10240))

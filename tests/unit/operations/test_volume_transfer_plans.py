@@ -7,10 +7,10 @@ import pytest
 
 from mesosctl.clients.residents import Residents, ResidentsUnsupported
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, SiteVolume, VolumeSite
-from tests.unit.cli.test_cli_outcome import cli  # noqa: F401
-from tests.unit.operations.test_runner import hosts, master, mesosctl  # noqa: F401
-from tests.unit.operations.test_volume_commands import agents, live, report, trashed  # noqa: F401
-from tests.unit.operations.test_volume_file import plain_tar
+from tests.unit.operations.every_operation import hosts, master, mesosctl
+from tests.unit.operations.sample_volumes import agents, live, plain_tar, report, trashed
+
+__all__ = ["agents", "hosts", "master", "mesosctl"]  # fixtures
 
 pytestmark = pytest.mark.usefixtures("hosts")
 IN_USE = live(used_by=("db.1",))
@@ -42,7 +42,7 @@ def marathon(monkeypatch):
     ("words", "chosen"),
     [("db --volume /var/log", live(name="var-log")), (live(number=2).id, live(number=2)), ("e1", trashed())],
 )
-def test_an_export_finds_its_volume(mesosctl, agents, marathon, words, chosen):  # noqa: F811
+def test_an_export_finds_its_volume(mesosctl, agents, marathon, words, chosen):
     report(agents, live(), live(name="var-log"), live(number=2), trashed())
     (volume,) = json.loads(mesosctl(f"volume export {words} db.tar -n -o json", 2).out)["volumes"]
     assert volume["path"] == chosen.path
@@ -60,19 +60,19 @@ def test_an_export_finds_its_volume(mesosctl, agents, marathon, words, chosen): 
         ("db nowhere/db.tar", [live()], "the folder does not exist"),
     ],
 )
-def test_an_unsafe_or_ambiguous_export_is_refused(mesosctl, agents, marathon, words, volumes, advice):  # noqa: F811
+def test_an_unsafe_or_ambiguous_export_is_refused(mesosctl, agents, marathon, words, volumes, advice):
     report(agents, *volumes)
     assert advice in mesosctl(f"volume export {words} -y", 4).err
 
 
-def test_an_export_asks_before_it_stops_an_app(mesosctl, agents, marathon):  # noqa: F811
+def test_an_export_asks_before_it_stops_an_app(mesosctl, agents, marathon):
     report(agents, IN_USE)
     marathon.append(instance(IN_USE))
     assert "will be stopped" in mesosctl("volume export db db.tar", 64).out
     assert not json.loads(mesosctl("volume export db db.tar --no-stop -n -o json", 2).out)["consistent"]
 
 
-def test_the_other_end_of_a_move_is_never_exported(mesosctl, agents, marathon):  # noqa: F811
+def test_the_other_end_of_a_move_is_never_exported(mesosctl, agents, marathon):
     report(agents, live(number=2), IN_USE)
     marathon.append(instance(IN_USE, spare=site(live(number=2))))
     assert json.loads(mesosctl("volume export db db.tar -n -o json", 2).out)["volumes"][0]["id"] == IN_USE.id
@@ -82,7 +82,7 @@ def test_the_other_end_of_a_move_is_never_exported(mesosctl, agents, marathon): 
 @pytest.mark.parametrize(
     ("stage", "state"), [(MoveStage.RESERVED, "incomplete copy"), (MoveStage.SWITCHED, "outdated original")]
 )
-def test_the_list_says_which_end_of_a_move_does_not_count(mesosctl, agents, marathon, stage, state):  # noqa: F811
+def test_the_list_says_which_end_of_a_move_does_not_count(mesosctl, agents, marathon, stage, state):
     valid, spare = live(), live(number=2)
     report(agents, valid, spare)
     marathon.append(instance(valid, move=stage, spare=site(spare)))
@@ -92,7 +92,7 @@ def test_the_list_says_which_end_of_a_move_does_not_count(mesosctl, agents, mara
     assert json.loads(mesosctl("volume list -o json").out)["spares"] == [spare.id]
 
 
-def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mesosctl, agents, marathon):  # noqa: F811
+def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mesosctl, agents, marathon):
     report(agents, IN_USE)
     marathon.append(instance(IN_USE))
     Path("db.tar").write_bytes(plain_tar()[: 2**20])
@@ -101,7 +101,7 @@ def test_an_import_stops_no_app_for_a_damaged_file_or_during_another_command(mes
     assert "held stopped for backup" in mesosctl("volume import db db.tar -y", 4).err
 
 
-def test_the_list_marks_a_volume_that_is_larger_than_its_size(mesosctl, agents):  # noqa: F811
+def test_the_list_marks_a_volume_that_is_larger_than_its_size(mesosctl, agents):
     report(agents, live(used_bytes=64 * 2**20), live(number=2, used_bytes=2**30))
     done = mesosctl("volume list")
     assert ["!" in row for row in done.out.splitlines()] == [False, False, True]

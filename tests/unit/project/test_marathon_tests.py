@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.project.test_mesos_tests import TESTS, check_table
+from tests.unit.project.upstream_tables import TESTS, check_table
 
 TABLES = sorted((TESTS / "marathon-tests.d").glob("*.tsv"))
 

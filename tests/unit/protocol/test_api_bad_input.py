@@ -5,27 +5,24 @@ Mesos' status when it is not, and never an error of ours.
 from __future__ import annotations
 
 import asyncio
-import copy
 import json
-from collections.abc import AsyncIterator, Iterator
 from typing import Any
 
 import aiohttp
-import msgspec
 import pytest
 
 from mesosctl.runtime.http import server
 from mesosctl.runtime.master.server import STREAM_ID
 from mesosctl.runtime.protocol import executor, scheduler
-from mesosctl.runtime.protocol.codec import MediaType, encode
+from mesosctl.runtime.protocol.codec import MediaType
 from mesosctl.runtime.protocol.executor import Event as ExecutorEvent
-from tests.unit.agent.test_agent_endpoints import FRAMEWORK_ID, Web, with_web
-from tests.unit.agent.test_agent_endpoints import task as agent_task
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.agent.web import Web, with_web
+from tests.unit.agent_bench import FRAMEWORK_ID
+from tests.unit.agent_bench import task as agent_task
+from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO
+from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
 
-JSON, PROTOBUF = MediaType.JSON, MediaType.PROTOBUF
-MEDIA = pytest.mark.parametrize("media", [JSON, PROTOBUF], ids=["json", "protobuf"])
 SCHEDULER_PATH = "/api/v1/scheduler"
 AGENT_ID, OFFER_ID = {"value": AGENT}, {"value": "no-such-offer"}
 UUID = "AAECAwQFBgcICQoLDA0ODw=="
@@ -69,10 +66,6 @@ def executor_call(kind: str, framework_id: str = FRAMEWORK_ID.value, executor_id
     ids = {"framework_id": {"value": framework_id}, "executor_id": {"value": executor_id}}
     fields = EXECUTOR_CALLS[kind]
     return {"type": kind, **ids, **({kind.lower(): fields} if kind != "HEARTBEAT" else {})}
-
-
-def body(call: dict[str, Any], media: MediaType, message: Any = scheduler.Call) -> bytes:
-    return json.dumps(call).encode() if media is JSON else encode(msgspec.convert(call, message), media)
 
 
 def test_no_call_is_missing() -> None:
@@ -137,12 +130,6 @@ async def check_taken(running: Running, kind: str, sent: Any, headers: dict[str,
     assert (answer.status, said) == (200 if kind == "UPDATE_FRAMEWORK" else 202, b"")
     assert answer.headers["Content-Length"] == "0"
     assert (FRAMEWORK in running.server.master.state.frameworks) == (kind != "TEARDOWN")
-
-
-async def in_pieces(whole: bytes) -> AsyncIterator[bytes]:
-    """Sent as chunks, without a length."""
-    for start in range(0, len(whole), max(1, len(whole) // 3)):
-        yield whole[start : start + max(1, len(whole) // 3)]
 
 
 @MEDIA
@@ -254,25 +241,6 @@ def test_malformed_uuids(uuid: str) -> None:
             assert (answer.status, said) == (400, b"Failed to validate scheduler::Call: Not a valid UUID")
 
     run(scenario)
-
-
-def damaged(call: Any) -> Iterator[Any]:
-    """The call with each of its parts, one after the other, replaced by what does not belong there."""
-    for path in _paths(call):
-        for odd in (None, "", "x", -1, 0, 1e308, 2**70, True, [], {}, [None], [{}], {"value": ""}, "\x00", "é" * 300):
-            changed = copy.deepcopy(call)
-            target = changed
-            for step in path[:-1]:
-                target = target[step]
-            target[path[-1]] = odd
-            yield changed
-
-
-def _paths(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
-    items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
-    for key, item in items:
-        yield (*path, key)
-        yield from _paths(item, (*path, key))
 
 
 TASK = {

@@ -37,7 +37,7 @@ from mesosctl.runtime.protocol.tasks import TaskInfo, TaskState, TaskStatus
 from mesosctl.runtime.resources import Resources
 from mesosctl.runtime.server_address import ServerAddress
 from tests.unit.agent_bench import Bench, usage
-from tests.unit.master.test_master_recorded import CALLS, SESSION, Session
+from tests.unit.master.recorded_session import CALLS, SESSION, Session
 from tests.unit.master_cluster import AGENT, FRAMEWORK, Cluster
 from tests.unit.replay import Answer, Recorded, allowed, ask, differences, recordings
 

@@ -10,8 +10,10 @@ from mesosctl.operations.access import secure
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins
 from mesosctl.tasks.mesos.configuration import configuration_directory
-from tests.unit.operations.test_runner import cli, cluster, hosts, master, mesosctl  # noqa: F401
-from tests.unit.security.test_recover_vault import lose_state, run, state  # noqa: F401
+from tests.unit.operations.every_operation import cluster, hosts, master, mesosctl
+from tests.unit.security.lost_state import lose_state, run, state
+
+__all__ = ["hosts", "master", "mesosctl", "run"]  # fixtures
 
 MASTERS = ("m1", "m2", "m3")
 
@@ -21,7 +23,7 @@ def logins_file():
 
 
 @pytest.fixture
-def running(run, hosts):  # noqa: F811
+def running(run, hosts):
     """Runs a command on a cluster whose masters report that they read logins."""
     for name in MASTERS:
         facts = hosts[name].facts
@@ -30,7 +32,7 @@ def running(run, hosts):  # noqa: F811
     return run
 
 
-def test_masters_outside_the_limit_get_the_login_of_a_new_agent_and_nothing_else(running, hosts):  # noqa: F811
+def test_masters_outside_the_limit_get_the_login_of_a_new_agent_and_nothing_else(running, hosts):
     before = {name: dict(hosts[name].resources) for name in MASTERS}
     for name in MASTERS:
         del hosts[name].resources[logins_file()]
@@ -45,7 +47,7 @@ def test_remove_says_what_it_revokes(running):
     assert (revoked["certificate"], revoked["needs_rotation"]) == (True, True)
 
 
-def test_recovery_keeps_the_passwords_of_agents_until_the_masters_accept_new_ones(run, monkeypatch):  # noqa: F811
+def test_recovery_keeps_the_passwords_of_agents_until_the_masters_accept_new_ones(run, monkeypatch):
     lost, steps = vault.read(state()).derived_passwords("agent@a1"), []
     monkeypatch.setattr(secure, "_give_data", lambda cluster: steps.append(cluster.vault.derived_passwords("agent@a1")))
     lose_state()

@@ -2,71 +2,30 @@
 
 import itertools
 import json
-import shutil
-from dataclasses import replace
-from functools import cache
 from pathlib import Path
 
 import pytest
 
 from mesosctl.facts.answer import PrintedValues
-from mesosctl.facts.identity import IdentityFacts
 from mesosctl.inspection import status
 from mesosctl.model import Role
-from mesosctl.model.state import ClusterState
-from mesosctl.model.vault import authorities
 from mesosctl.operations.access import secure
-from mesosctl.operations.recovery import recover_vault
 from mesosctl.security import vault
 from mesosctl.tasks import identity
-from mesosctl.tasks.mesos.configuration import configuration_directory
 from mesosctl.tasks.safety_checks.authority import out_of_date
 from tests.surface import released
 from tests.surface.documents import fields
 from tests.unit import fake_hosts
-from tests.unit.operations.test_runner import cli, cluster, control_machine, hosts, master, mesosctl  # noqa: F401
+from tests.unit.operations.every_operation import cluster, control_machine, hosts, master, mesosctl
 from tests.unit.refusing_checks import assert_each_check_stops
+from tests.unit.security.lost_state import files_of, lose_state, run, state
+
+__all__ = ["hosts", "master", "mesosctl", "run"]  # fixtures
 
 ROTATION = ("old", "accepted", "used", "new")
 
 
-def state():
-    return ClusterState(cluster().state_dir)
-
-
-@cache
-def directory():
-    """The same in all tests. Loading the inventory while its secrets are lost would make new ones each time."""
-    return configuration_directory(cluster())
-
-
-def files_of(host):
-    resources = {name: host.resources.get(f"file {directory()}/{name}") for name in recover_vault.FILES}
-    return {name: getattr(file, "content", "") for name, file in resources.items()} | {recover_vault.KEYSTORE: ""}
-
-
-@pytest.fixture
-def run(mesosctl, hosts, monkeypatch):  # noqa: F811
-    """Runs a command on a secured cluster whose fake hosts report the authorities that they were given."""
-    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
-    monkeypatch.setattr(recover_vault, "_read_hosts", lambda context: {n: files_of(hosts[n]) for n in context.facts})
-
-    def run(line, code=0):
-        for host in hosts.values():
-            trusted = IdentityFacts(authorities=authorities(files_of(host)["ca.pem"]))
-            host.facts = replace(host.facts, identity=trusted)
-        hosts.written.clear()
-        return mesosctl(line, code)
-
-    run("bootstrap -y")
-    return run
-
-
-def lose_state():
-    shutil.rmtree(state().folder)
-
-
-def assert_recovered(run, hosts, lost):  # noqa: F811
+def assert_recovered(run, hosts, lost):
     stored = vault.read(state())
     assert (len(stored.generations), stored.rotating) == (1, False)
     everything = "".join(text for host in hosts.values() for text in files_of(host).values())
@@ -74,14 +33,14 @@ def assert_recovered(run, hosts, lost):  # noqa: F811
     assert {files_of(host)["ca.pem"] for host in hosts.values()} == {stored.trusted}
 
 
-def test_no_operation_begins_without_the_secrets(run, hosts):  # noqa: F811
+def test_no_operation_begins_without_the_secrets(run, hosts):
     lose_state()
     for line in ("plan", "bootstrap -y --limit a1", "secure -y", "secure --rotate -y", "keys push", "remove a1 -y"):
         assert "mesosctl recover secrets" in run(line, 4).err, line
         assert (control_machine().keys(), hosts.written) == ({Path("inventory.yaml").absolute()}, []), line
 
 
-def test_no_secrets_are_recovered_if_a_check_refuses(run, hosts):  # noqa: F811
+def test_no_secrets_are_recovered_if_a_check_refuses(run, hosts):
     lose_state()
     assert "ownership" in assert_each_check_stops("recover secrets -y", run, hosts)
 
@@ -98,7 +57,7 @@ def test_the_locks_of_a_lost_machine_can_be_released_without_its_secrets(run):
     run("unlock -y")
 
 
-def test_no_secrets_are_stored_while_no_host_can_say_whether_there_are_any(run, hosts):  # noqa: F811
+def test_no_secrets_are_stored_while_no_host_can_say_whether_there_are_any(run, hosts):
     lose_state()
     run("render out")
     for host in hosts.values():
@@ -109,7 +68,7 @@ def test_no_secrets_are_stored_while_no_host_can_say_whether_there_are_any(run, 
     assert not state().secrets.exists()
 
 
-def test_an_agent_keeps_new_servers_from_getting_another_authority(run, hosts):  # noqa: F811
+def test_an_agent_keeps_new_servers_from_getting_another_authority(run, hosts):
     lose_state()
     for name in ("m1", "m2", "m3"):
         del hosts[name]
@@ -160,7 +119,7 @@ def with_seed(lost):
     return {**lost.passwords, "seed": lost.generations[0].seed}
 
 
-def test_recovery_keeps_every_password_and_certificate_until_all_hosts_accept_the_new_ones(run, hosts, monkeypatch):  # noqa: F811
+def test_recovery_keeps_every_password_and_certificate_until_all_hosts_accept_the_new_ones(run, hosts, monkeypatch):
     lost, steps = vault.read(state()), []
     monkeypatch.setattr(secure, "_give_data", lambda cluster: steps.append(cluster.vault))
     lose_state()
@@ -184,7 +143,7 @@ def test_recovery_keeps_every_password_and_certificate_until_all_hosts_accept_th
 
 
 @pytest.mark.parametrize(("step", "loses_state_again"), [(0, False), (1, False), (2, False), (1, True)])
-def test_recovery_continues_after_an_interruption_in_each_step(step, loses_state_again, run, hosts, monkeypatch):  # noqa: F811
+def test_recovery_continues_after_an_interruption_in_each_step(step, loses_state_again, run, hosts, monkeypatch):
     """The interruption comes when only some hosts have the files of that step."""
     lost = vault.read(state())
     apply, steps = fake_hosts._apply, itertools.count()
@@ -204,7 +163,7 @@ def test_recovery_continues_after_an_interruption_in_each_step(step, loses_state
     assert_recovered(run, hosts, lost)
 
 
-def test_recovery_with_a_host_down_brings_back_the_passwords_and_continues_later(run, hosts):  # noqa: F811
+def test_recovery_with_a_host_down_brings_back_the_passwords_and_continues_later(run, hosts):
     lost, hosts["a1"].is_up = vault.read(state()), False
     lose_state()
     assert "remove HOST --force" in run("recover secrets -y", 1).err
@@ -215,7 +174,7 @@ def test_recovery_with_a_host_down_brings_back_the_passwords_and_continues_later
     assert_recovered(run, hosts, lost)
 
 
-def test_recovery_keeps_a_copy_of_secrets_that_are_not_the_clusters(run, hosts):  # noqa: F811
+def test_recovery_keeps_a_copy_of_secrets_that_are_not_the_clusters(run, hosts):
     lost = vault.read(state())
     lose_state()
     vault.keep(cluster())
@@ -226,7 +185,7 @@ def test_recovery_keeps_a_copy_of_secrets_that_are_not_the_clusters(run, hosts):
     assert_recovered(run, hosts, lost)
 
 
-def test_a_host_with_another_authority_needs_consent(run, hosts):  # noqa: F811
+def test_a_host_with_another_authority_needs_consent(run, hosts):
     ours = state().secrets.read_bytes()
     lose_state()
     for host in cluster().with_role(Role.MASTER):

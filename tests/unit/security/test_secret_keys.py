@@ -19,9 +19,9 @@ from mesosctl.runtime.marathon.secret_keys import read_keys
 from mesosctl.runtime.marathon.store import records
 from mesosctl.settings.mask import Mask
 from mesosctl.tasks.marathon.secret_keys import resources
-from tests.unit.cli.test_cli_outcome import PHRASE, cli, document  # noqa: F401
+from tests.unit.cli.command_line import PHRASE
 from tests.unit.fake_hosts import FakeHosts
-from tests.unit.operations.test_backup_trees import cluster as data_of
+from tests.unit.operations.stored_trees import cluster as data_of
 
 FILE = "file /usr/local/etc/mesos/secret-keys"
 START = "file /usr/local/marathon/bin/start-marathon"
@@ -33,7 +33,7 @@ pytestmark = pytest.mark.usefixtures("hosts")
 
 
 @pytest.fixture
-def hosts(cli, monkeypatch):  # noqa: F811
+def hosts(cli, monkeypatch):
     gather = FakeHosts._gather
 
     def with_keys(self, cluster, host, execute, **options):
@@ -45,7 +45,7 @@ def hosts(cli, monkeypatch):  # noqa: F811
 
 
 @pytest.fixture
-def mesosctl(document):  # noqa: F811
+def mesosctl(document):
     return document
 
 

@@ -14,7 +14,7 @@ from mesosctl.model.users import parse_users
 from mesosctl.resources.types import Service
 from mesosctl.security import vault
 from mesosctl.shared.logins import parse_logins, verify_password
-from tests.unit.cli.test_cli_outcome import PHRASE, cli, document  # noqa: F401
+from tests.unit.cli.command_line import PHRASE
 from tests.unit.fake_hosts import FakeHosts
 
 FOLDER = "file /usr/local/etc/mesos"
@@ -23,7 +23,7 @@ pytestmark = pytest.mark.usefixtures("hosts")
 
 
 @pytest.fixture
-def hosts(cli, monkeypatch):  # noqa: F811
+def hosts(cli, monkeypatch):
     inventory = Path("inventory.yaml")
     inventory.write_text(inventory.read_text() + "secure: true\n")
     vault.keep(load_inventory(inventory))
@@ -43,7 +43,7 @@ def hosts(cli, monkeypatch):  # noqa: F811
 
 
 @pytest.fixture
-def mesosctl(document):  # noqa: F811
+def mesosctl(document):
     return document
 
 

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import logging
 from base64 import b64encode
 from pathlib import Path
-from typing import Any
 
-import aiohttp
 import pytest
 from aiohttp.test_utils import make_mocked_request
 
@@ -18,21 +15,15 @@ from mesosctl.runtime.agent import security as agent_security
 from mesosctl.runtime.flags.agent import AgentFlags
 from mesosctl.runtime.flags.base import load
 from mesosctl.runtime.flags.master import MasterFlags
-from mesosctl.runtime.http.authentication import Access, access_of, basic_header
+from mesosctl.runtime.http.authentication import Access, access_of
 from mesosctl.runtime.http.credentials import read_credential, read_credentials
 from mesosctl.runtime.http.logins import Logins
-from mesosctl.runtime.http.server import application, serve
-from mesosctl.runtime.master import endpoints
-from mesosctl.runtime.master.options import MasterOptions
 from mesosctl.runtime.master.security import authentication, logins_of
-from mesosctl.runtime.master.server import STREAM_ID, Server
 from mesosctl.runtime.protocol.basics import Credential
-from mesosctl.runtime.protocol.cluster import MasterInfo
-from tests.unit.master_cluster import INFO, MASTER
+from tests.unit.master_cluster import INFO
+from tests.unit.servers.access import APP, OPS, asked
 
-SECRETS = {"ops": "s3cret", "app": "ap:p"}
 KNOWN = Logins(None, {"ops": ("s3cret", "older"), "app": ("ap:p",)})
-OPS, APP = (basic_header(Credential(principal=name, secret=SECRETS[name])) for name in ("ops", "app"))
 EVERYTHING = (
     "--authenticate_agents",
     "--authenticate_http_frameworks",
@@ -169,45 +160,6 @@ def test_an_agent_shows_the_path_of_its_credential_only(tmp_path: Path) -> None:
     flags, _ = load(AgentFlags, ["--master=h:5050", "--work_dir=/w", f"--credential=file://{file}"], {})
     assert flags.shown()["credential"] == str(file)
     assert agent_security.headers_to_master(flags) == {"Authorization": f"Basic {encoded('agent:hushhush')}"}
-
-
-async def asked(folder: Path, flags: tuple[str, ...], *requests: tuple[str, str, str | None, object]) -> list[Any]:
-    """The answers (status, challenge, body; of streams only the status) of a master to requests: method, path,
-    `Authorization`, JSON."""
-    file = folder / "credentials"
-    file.write_text("".join(f"{name} {secret}\n" for name, secret in SECRETS.items()))
-    loaded, _ = load(MasterFlags, [f"--credentials={file}", *flags], {})
-    server = Server(MasterOptions(info=MasterInfo(id=MASTER, ip=16777343, port=5050)))
-    server.master.start()
-    app = application("/master", [*server.routes(), *endpoints.routes(server, loaded.shown())])
-    app.middlewares.append(authentication(loaded, logins_of(loaded)).middleware())
-    runner = await serve(app, "127.0.0.1", 0)
-    url = f"http://127.0.0.1:{runner.addresses[0][1]}"
-    answers: list[Any] = []
-    async with aiohttp.ClientSession() as session:
-        stream = ""
-        for method, path, header, body in requests:
-            headers = {"Authorization": header} if header else {}
-            if stream and path.endswith("scheduler"):
-                headers[STREAM_ID] = stream
-            if body is not None:
-                headers["Content-Type"] = "application/json"
-            answer = await session.request(
-                method,
-                url + path,
-                headers=headers,
-                data=body if body is None or isinstance(body, bytes) else json.dumps(body),
-                allow_redirects=False,
-            )
-            if answer.status == 200 and answer.headers.get(STREAM_ID):
-                stream = answer.headers[STREAM_ID]
-                answers.append(200)  # and is read no further
-            else:
-                text = await answer.text()
-                short = text if answer.status >= 400 else ""
-                answers.append((answer.status, answer.headers.get("WWW-Authenticate"), short))
-    await runner.cleanup()
-    return answers
 
 
 def refused(realm: str) -> tuple[int, str, str]:

@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from mesosctl.runtime import agent_protocol
-from mesosctl.runtime.authorization import OBJECTS, Acls, Permit, parse_acls
+from mesosctl.runtime.authorization import OBJECTS, Permit
 from mesosctl.runtime.flags.base import FlagError, load
 from mesosctl.runtime.flags.master import MasterFlags
 from mesosctl.runtime.master.actions import Change
@@ -30,22 +30,7 @@ from mesosctl.runtime.resources import Resources
 from tests.unit.agent_bench import CUSTOM, Bench
 from tests.unit.agent_bench import task as agent_task
 from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO, Cluster, task
-from tests.unit.servers.test_authentication import APP, OPS, asked
-
-ANY, NONE = {"type": "ANY"}, {"type": "NONE"}
-
-
-def some(*values: str) -> dict[str, Any]:
-    return {"values": list(values)}
-
-
-def acls(permissive: bool = True, /, **rules: Any) -> Acls:
-    """By action, pairs of whom and what a rule is about."""
-    given: dict[str, Any] = {"permissive": permissive}
-    for action, pairs in rules.items():
-        given[action] = [{"principals": who, OBJECTS[action]: what} for who, what in pairs]
-    return parse_acls(json.dumps(given))
-
+from tests.unit.servers.access import ANY, APP, NONE, OPS, acls, asked, some
 
 ONLY_FOO_ANALYTICS = [(some("foo"), some("analytics")), (NONE, some("analytics"))]
 

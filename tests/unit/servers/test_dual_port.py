@@ -26,8 +26,8 @@ from mesosctl.runtime.tls import Client, Tls, tls
 from mesosctl.runtime.tls_choice import TlsChoice
 from tests.authority import Authority
 from tests.clock import SimulatedClock
-from tests.unit.marathon.test_marathon_proxy import Follower
-from tests.unit.master.test_leadership import OWN
+from tests.unit.marathon.follower import Follower
+from tests.unit.master.web import OWN
 
 DOWNGRADE = {"LIBPROCESS_SSL_SUPPORT_DOWNGRADE": "true"}
 OPEN, DUAL, STRICT = "open", "dual", "strict"

@@ -15,7 +15,7 @@ from mesosctl.runtime.master.views import tasks
 from mesosctl.runtime.master.views.overview import state_view
 from mesosctl.runtime.protocol.codec import MediaType
 from tests.bench.state import cluster
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.master.web import Running, run
 
 
 def squares(listed: Any, numbers: list[int]) -> object:

@@ -8,8 +8,8 @@ import aiohttp
 import pytest
 from multidict import CIMultiDict
 
-from tests.unit.agent.test_agent_endpoints import Web, with_web
-from tests.unit.master.test_master_http import Running, run
+from tests.unit.agent.web import Web, with_web
+from tests.unit.master.web import Running, run
 
 JSON = "application/json"
 

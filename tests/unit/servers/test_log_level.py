@@ -9,8 +9,7 @@ import pytest
 
 from mesosctl.runtime.http.log_level import LogLevel
 from tests.clock import SimulatedClock
-from tests.unit.master.test_master_http import Running, run
-from tests.unit.master.test_operator_master import ask
+from tests.unit.master.web import Running, ask, run
 
 
 @pytest.fixture(autouse=True)

@@ -17,15 +17,11 @@ from aiohttp.typedefs import Handler
 from mesosctl.runtime.http import audit, logins
 from mesosctl.runtime.http.logins import Logins, login_of
 from mesosctl.runtime.http.server import application, serve
-from mesosctl.shared.logins import LoginEntry, format_logins, hash_password, is_slow, parse_logins, verify_password
+from mesosctl.shared.logins import LoginEntry, hash_password, is_slow, parse_logins, verify_password
+from tests.unit.servers.access import write
 
 FAST = hash_password("pw", b"salt", generated=True)
 OTHER = hash_password("new", b"salt", generated=True)
-
-
-def write(path: Path, *entries: LoginEntry) -> str:
-    path.with_suffix(".new").write_text(format_logins(entries))
-    return str(path.with_suffix(".new").replace(path))
 
 
 def basic(name: str, password: str) -> dict[str, str]:

@@ -9,9 +9,10 @@ import aiohttp
 import pytest
 
 from mesosctl.runtime.http import prometheus
-from tests.unit.agent import test_agent_endpoints
+from tests.unit.agent.web import Web, with_web
 from tests.unit.marathon_api import Api, api_test
-from tests.unit.master import test_master_http
+from tests.unit.master.web import Running, run
+from tests.unit.master_cluster import FRAMEWORK, INFO
 
 parser = pytest.importorskip("prometheus_client.parser")
 
@@ -35,7 +36,7 @@ def samples(text: str) -> Samples:
 
 
 def test_master_has_all_values_of_its_snapshot() -> None:
-    async def scenario(running: test_master_http.Running) -> None:
+    async def scenario(running: Running) -> None:
         await running.register()
         async with running.subscribed() as (_, read):
             await read()
@@ -45,21 +46,21 @@ def test_master_has_all_values_of_its_snapshot() -> None:
         found = samples(body.decode())
         assert len(found) == len(snapshot)
         assert found["mesos_master_slaves_active", ()] == 1
-        labels = (("framework", test_master_http.INFO["name"]), ("framework_id", test_master_http.FRAMEWORK))
+        labels = (("framework", INFO["name"]), ("framework_id", FRAMEWORK))
         assert found["mesos_master_frameworks_subscribed", labels] == 1
 
-    test_master_http.run(scenario)
+    run(scenario)
 
 
 def test_agent_has_all_values_of_its_snapshot() -> None:
-    async def check(web: test_agent_endpoints.Web, session: aiohttp.ClientSession) -> None:
+    async def check(web: Web, session: aiohttp.ClientSession) -> None:
         async with session.get(f"{web.url}/metrics/prometheus") as answer:
             found = samples(await answer.text())
         async with session.get(f"{web.url}/metrics/snapshot") as answer:
             assert len(found) == len(await answer.json())
         assert ("mesos_slave_registered", ()) in found
 
-    test_agent_endpoints.with_web(check)
+    with_web(check)
 
 
 @api_test

@@ -1,0 +1,17 @@
+"""Logins and tokens for requests to an agent."""
+
+from __future__ import annotations
+
+from mesosctl.runtime.agent.tokens import Tokens
+from mesosctl.runtime.authorization import Acls
+from mesosctl.runtime.http.authentication import Access, Authentication, basic_header
+from mesosctl.runtime.http.logins import Logins
+from mesosctl.runtime.protocol.basics import Credential
+
+TOKENS = Tokens(b"key")
+OPS, GUEST = (basic_header(Credential(principal=name, secret="s")) for name in ("ops", "guest"))
+
+
+def asked(lists: Acls | None = None) -> Authentication:
+    logins = Logins(None, {"ops": ("s",), "guest": ("s",)})
+    return Authentication("agent", "/slave(1)", {Access.READ, Access.WRITE, Access.EXECUTOR}, logins, lists, TOKENS)

@@ -1,0 +1,90 @@
+"""Runs the command line in the test's process, and lists its commands."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+import click
+import pytest
+
+from mesosctl.cli import main
+
+INVENTORY = """\
+name: demo
+hosts:
+  m1: {address: 10.0.0.1, roles: [zookeeper, master, marathon], zookeeper_id: 1}
+  m2: {address: 10.0.0.2, roles: [zookeeper, master, marathon], zookeeper_id: 2}
+  m3: {address: 10.0.0.3, roles: [zookeeper, master, marathon], zookeeper_id: 3}
+  a1: {address: 10.0.0.4, roles: [agent]}
+"""
+HEAVY = {"paramiko", "fabric", "rich", "jinja2", "cryptography", "msgspec"}
+"""What the commands that contact no host must not import."""
+
+
+def run(*arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
+    """`mesosctl ARGUMENTS`, with no terminal."""
+    return subprocess.run(
+        [sys.executable, "-m", "mesosctl", *arguments],
+        capture_output=True,
+        text=True,
+        stdin=subprocess.DEVNULL,
+        env={**os.environ, **environment},
+        timeout=60,
+    )
+
+
+def imported_by(*arguments: str) -> set[str]:
+    script = (
+        "import sys\nfrom mesosctl.cli import main\ntry:\n    main(sys.argv[1:])\nexcept SystemExit:\n    pass\n"
+        "print('MODULES', *sorted({name.partition('.')[0] for name in sys.modules}))"
+    )
+    done = subprocess.run([sys.executable, "-c", script, *arguments], capture_output=True, text=True, timeout=60)
+    assert "MODULES" in done.stdout, done.stderr
+    return set(done.stdout.rpartition("MODULES")[2].split())
+
+
+SECRET = "not-for-output"
+PHRASE = "--passphrase env:PHRASE"
+
+
+@pytest.fixture
+def cli(tmp_path, monkeypatch, capsys):
+    """Runs a command line and checks its exit code. Returns what it printed."""
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("MESOSCTL_STATE", str(tmp_path / "state"))
+    monkeypatch.setenv("PHRASE", SECRET)
+    Path("inventory.yaml").write_text(INVENTORY)
+
+    def run(line, code=0):
+        with pytest.raises(SystemExit) as ended:
+            main(line.split())
+        printed = capsys.readouterr()
+        assert ended.value.code == code, printed.err
+        return printed
+
+    return run
+
+
+@pytest.fixture
+def document(cli):
+    def run(line, code=0):
+        text = cli(f"{line} -o json", code).out
+        assert SECRET not in text
+        return json.loads(text)
+
+    return run
+
+
+def commands(group: click.Command, path: str = "") -> Iterator[tuple[str, click.Command]]:
+    if not isinstance(group, click.Group):
+        yield path.strip(), group
+        return
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        if (found := group.get_command(context, name)) and not found.hidden:
+            yield from commands(found, f"{path} {name}")

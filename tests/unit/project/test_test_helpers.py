@@ -1,0 +1,15 @@
+"""What tests share has one home, outside the test modules."""
+
+import re
+from pathlib import Path
+
+TESTS = Path(__file__).parents[2]
+
+
+def files_with(pattern):
+    expression = re.compile(pattern, re.MULTILINE)
+    return {str(path.relative_to(TESTS)) for path in TESTS.rglob("*.py") if expression.search(path.read_text())}
+
+
+def test_nothing_is_imported_from_a_test_module():
+    assert not files_with(r"^\s*(from|import) tests\b.*\btest_")

@@ -1,0 +1,46 @@
+"""Request bodies in both encodings, whole and damaged."""
+
+from __future__ import annotations
+
+import copy
+import json
+from collections.abc import AsyncIterator, Iterator
+from typing import Any
+
+import msgspec
+import pytest
+
+from mesosctl.runtime.protocol import scheduler
+from mesosctl.runtime.protocol.codec import MediaType, encode
+
+JSON, PROTOBUF = MediaType.JSON, MediaType.PROTOBUF
+MEDIA = pytest.mark.parametrize("media", [JSON, PROTOBUF], ids=["json", "protobuf"])
+
+
+def body(call: dict[str, Any], media: MediaType, message: Any = scheduler.Call) -> bytes:
+    return json.dumps(call).encode() if media is JSON else encode(msgspec.convert(call, message), media)
+
+
+async def in_pieces(whole: bytes) -> AsyncIterator[bytes]:
+    """Sent as chunks, without a length."""
+    for start in range(0, len(whole), max(1, len(whole) // 3)):
+        yield whole[start : start + max(1, len(whole) // 3)]
+
+
+def damaged(call: Any) -> Iterator[Any]:
+    """The call with each of its parts, one after the other, replaced by what does not belong there."""
+    for path in _paths(call):
+        for odd in (None, "", "x", -1, 0, 1e308, 2**70, True, [], {}, [None], [{}], {"value": ""}, "\x00", "é" * 300):
+            changed = copy.deepcopy(call)
+            target = changed
+            for step in path[:-1]:
+                target = target[step]
+            target[path[-1]] = odd
+            yield changed
+
+
+def _paths(value: Any, path: tuple[Any, ...] = ()) -> Iterator[tuple[Any, ...]]:
+    items = value.items() if isinstance(value, dict) else enumerate(value) if isinstance(value, list) else ()
+    for key, item in items:
+        yield (*path, key)
+        yield from _paths(item, (*path, key))

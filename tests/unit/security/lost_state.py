@@ -1,0 +1,51 @@
+"""A control machine that loses its state."""
+
+import shutil
+from dataclasses import replace
+from functools import cache
+from pathlib import Path
+
+import pytest
+
+from mesosctl.facts.identity import IdentityFacts
+from mesosctl.model.state import ClusterState
+from mesosctl.model.vault import authorities
+from mesosctl.operations.recovery import recover_vault
+from mesosctl.tasks.mesos.configuration import configuration_directory
+from tests.unit.operations.every_operation import cluster
+
+
+def state():
+    return ClusterState(cluster().state_dir)
+
+
+@cache
+def directory():
+    """The same in all tests. Loading the inventory while its secrets are lost would make new ones each time."""
+    return configuration_directory(cluster())
+
+
+def files_of(host):
+    resources = {name: host.resources.get(f"file {directory()}/{name}") for name in recover_vault.FILES}
+    return {name: getattr(file, "content", "") for name, file in resources.items()} | {recover_vault.KEYSTORE: ""}
+
+
+@pytest.fixture
+def run(mesosctl, hosts, monkeypatch):
+    """Runs a command on a secured cluster whose fake hosts report the authorities that they were given."""
+    Path("inventory.yaml").write_text(Path("inventory.yaml").read_text() + "secure: true\n")
+    monkeypatch.setattr(recover_vault, "_read_hosts", lambda context: {n: files_of(hosts[n]) for n in context.facts})
+
+    def run(line, code=0):
+        for host in hosts.values():
+            trusted = IdentityFacts(authorities=authorities(files_of(host)["ca.pem"]))
+            host.facts = replace(host.facts, identity=trusted)
+        hosts.written.clear()
+        return mesosctl(line, code)
+
+    run("bootstrap -y")
+    return run
+
+
+def lose_state():
+    shutil.rmtree(state().folder)
