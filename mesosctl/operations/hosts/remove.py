@@ -182,10 +182,11 @@ def upgrade_of(context: Context, dry_run: Report | None = None) -> ImplicitUpgra
 
     It is announced and not refused, because `upgrade` may itself be refused until a lost server has been replaced.
     """
-    if not implicit.is_possible(context):
-        return None
-    dry_run = dry_run or context.execute(workflow.steps_for(context.limit), PLAN)
-    return implicit.planned(context, dry_run, use_canary=False)
+    is_possible = implicit.is_possible(context)
+    # With --dry-run, which takes no lock, programs read the changes of the other hosts from this run's report.
+    if not dry_run and (is_possible or context.ledger.lock is None):
+        dry_run = context.execute(workflow.steps_for(context.limit), PLAN)
+    return implicit.planned(context, dry_run, use_canary=False) if is_possible and dry_run else None
 
 
 def _with_agent(plan: Departure, context: Context, successor: str) -> Departure:

@@ -59,6 +59,7 @@ class Replace(Operation[Succession, Outcome]):
         if not host_keys:
             joined.survey([], [new])
             joined = joined.completed()
+        upgrade = remove.upgrade_of(joined)
         if force:
             members = [member.name for member in joined.cluster.with_role(Role.ZOOKEEPER)]
             volumes = volume_moves.plan_giving_up(context, old)
@@ -67,7 +68,7 @@ class Replace(Operation[Succession, Outcome]):
             )
         else:
             departure = self._departure(context, new, text)
-        departure = replace(departure, upgrade=departure.upgrade or remove.upgrade_of(joined))
+        departure = replace(departure, upgrade=departure.upgrade or upgrade)
         question = f"Replace {old.name} by {new.name}?"
         changes = [PlannedRun(joined, workflow.steps_for(joined.limit)), *departure.changes]
         return Succession(

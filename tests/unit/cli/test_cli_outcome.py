@@ -82,6 +82,20 @@ def test_the_plan_lists_the_apps(line, cli, document, master, writes, monkeypatc
     assert document("audit") == []
 
 
+@pytest.mark.parametrize(
+    ("line", "runs"),
+    [
+        ("remove a1", 2),
+        ("remove a1 --force", 1),
+        ("replace a1 a2=192.0.2.9", 3),
+        ("replace a1 a2=192.0.2.9 --force", 1),
+    ],
+)
+def test_a_dry_run_reports_the_plan_of_each_run(line, runs, document, master, monkeypatch):
+    monkeypatch.setattr(replace, "scan", lambda *_: [])
+    assert [run["counts"]["pending"] for run in document(f"{line} -n", 2)["runs"]] == [1] * runs
+
+
 def test_the_result_has_no_plans(document, master):
     found = document("remove a1 --force -y")
     assert (found["result"], found["zookeeper_members"]) == ("ok", ["m1", "m2", "m3"])
