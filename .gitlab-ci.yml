@@ -45,8 +45,32 @@ tests:
 # GitLab keeps schedules outside this file: add a nightly one under Build > Pipeline schedules.
 slow-tests:
   extends: .suite
-  timeout: 4h
+  timeout: 1h # for each part, with what it has to install
+  resource_group: slow-tests # one at a time: parts on one machine would use the same ports
+  parallel:
+    matrix:
+      - PART:
+          - apps
+          - volumes
+          - ingress
+          - names
+          - networks
+          - health
+          - advice
+          - hosts_change
+          - security
+          - ensemble
+          - faults
+          - chain
+          - ansible
+          - rhel
+          - systems
+          - versions
+          - apache
+          - kernels
+          - tooling
+          - simulations
   rules:
     - if: $CI_PIPELINE_SOURCE == "schedule"
   script:
-    - make test-slow
+    - make test-slow PART=$PART

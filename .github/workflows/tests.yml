@@ -8,16 +8,45 @@ on: # not pull_request: code from forks must not get root on the runner
   workflow_dispatch:
 jobs:
   tests:
+    if: github.event_name == 'push'
     # A runner of your own: the tests need Debian 12, root, and a Docker engine that they can start.
     runs-on: [self-hosted, debian-12]
-    timeout-minutes: 240
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the tests upgrade from the last release
-      - name: Run make test and make test-hosts
-        if: github.event_name == 'push'
-        run: .ci/run
-      - name: Run make test-slow
-        if: github.event_name != 'push'
-        run: make test-slow
+      - run: .ci/run
+  slow-tests:
+    if: github.event_name != 'push'
+    runs-on: [self-hosted, debian-12]
+    timeout-minutes: 60 # for each part, with what it has to install
+    strategy:
+      fail-fast: false
+      matrix:
+        part:
+          - apps
+          - volumes
+          - ingress
+          - names
+          - networks
+          - health
+          - advice
+          - hosts_change
+          - security
+          - ensemble
+          - faults
+          - chain
+          - ansible
+          - rhel
+          - systems
+          - versions
+          - apache
+          - kernels
+          - tooling
+          - simulations
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - run: make test-slow PART=${{ matrix.part }}

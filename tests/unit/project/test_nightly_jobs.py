@@ -1,0 +1,19 @@
+"""Each part of the slow tier is a nightly job, so that it has its own time limit."""
+
+from pathlib import Path
+
+import yaml
+
+from tests.slow_parts import FEATURES, MATRICES
+
+ROOT = Path(__file__).parents[3]
+
+
+def test_github_runs_every_part():
+    job = yaml.safe_load((ROOT / ".github/workflows/tests.yml").read_text())["jobs"]["slow-tests"]
+    assert job["strategy"]["matrix"]["part"] == [*FEATURES, *MATRICES]
+
+
+def test_gitlab_runs_every_part():
+    job = yaml.safe_load((ROOT / ".gitlab-ci.yml").read_text())["slow-tests"]
+    assert job["parallel"]["matrix"] == [{"PART": [*FEATURES, *MATRICES]}]
