@@ -24,6 +24,8 @@ try:
 except ImportError as error:
     raise ImportError(f"{error.name} is missing; install what tests need: pip install -e '.[dev]'") from error
 
+pytest.register_assert_rewrite("tests.cluster", "tests.integration")  # their helpers assert too
+
 CHANCE = bool(os.environ.get("MESOSCTL_TESTS_BY_CHANCE"))
 """Whether generated cases are new ones each time (`make fuzz`). A change is judged by the same ones as the last."""
 hypothesis.settings.register_profile(

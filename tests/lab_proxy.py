@@ -11,7 +11,6 @@ import secrets
 import signal
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
@@ -19,6 +18,7 @@ from pathlib import Path
 
 from mesosctl.lab import Lab
 from tests.ports import free_port
+from tests.waiting import eventually
 
 USER = "mesos"
 PATIENCE = 60.0
@@ -85,10 +85,11 @@ def start(host_address: str, folder: Path) -> LabProxy:
         )
     )
     subprocess.run(["tinyproxy", "-c", str(folder / "settings")], check=True)
-    deadline = time.monotonic() + PATIENCE
-    while not ((folder / "pid").exists() and _listens(address, port)):
-        assert time.monotonic() < deadline, f"tinyproxy does not listen; see {folder / 'log'}"
-        time.sleep(0.05)
+    eventually(
+        lambda: (folder / "pid").exists() and _listens(address, port),
+        PATIENCE,
+        explain=lambda: f"tinyproxy does not listen; see {folder / 'log'}",
+    )
     return LabProxy(address=f"http://{address}:{port}/", password=password, folder=folder)
 
 

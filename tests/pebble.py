@@ -5,10 +5,8 @@ from __future__ import annotations
 import functools
 import json
 import os
-import socket
 import ssl
 import subprocess
-import time
 import urllib.request
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
@@ -17,6 +15,7 @@ from pathlib import Path
 
 from mesosctl.security import certificates
 from tests.ports import free_port
+from tests.waiting import wait_for_port
 
 
 class Pebble:
@@ -81,13 +80,6 @@ def running(folder: Path, http_port: int, address: str = "127.0.0.1", **options:
             stack.callback(processes[-1].kill)
         listeners = [(address, pebble.port), (address, pebble.management_port)]
         listeners += [("127.0.0.1", pebble.dns_port), ("127.0.0.1", pebble.dns_management_port)]
-        end = time.monotonic() + 120
-        while listeners:
-            assert time.monotonic() < end, "timed out"
-            assert all(process.poll() is None for process in processes), f"see the logs in {folder}"
-            with socket.socket() as probe:
-                if probe.connect_ex(listeners[-1]):
-                    time.sleep(0.05)
-                else:
-                    listeners.pop()
+        for listener_address, listener_port in listeners:
+            wait_for_port(listener_port, listener_address)
         yield pebble

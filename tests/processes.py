@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import os
 import signal
-import time
 from contextlib import suppress
 from pathlib import Path
+
+from tests.waiting import eventually
 
 _WAIT_SECONDS = 60.0
 
@@ -70,8 +71,11 @@ def running(command: str) -> list[int]:
 
 def wait_for_processes(command: str, count: int = 1) -> list[int]:
     """Wait until `count` processes have exactly this command line. A task is RUNNING before its shell gets there."""
-    deadline = time.monotonic() + _WAIT_SECONDS
-    while len(pids := running(command)) != count:
-        assert time.monotonic() < deadline, f"`{command}` runs {len(pids)} times instead of {count}"
-        time.sleep(0.05)
+    pids: list[int] = []
+
+    def has_count() -> bool:
+        pids[:] = running(command)
+        return len(pids) == count
+
+    eventually(has_count, _WAIT_SECONDS, explain=lambda: f"`{command}` runs {len(pids)} times instead of {count}")
     return sorted(pids)

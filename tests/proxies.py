@@ -6,12 +6,10 @@ Neither asks a name server, and both reach only this machine.
 from __future__ import annotations
 
 import shutil
-import socket
 import ssl
 import subprocess
 import tempfile
 import threading
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -22,6 +20,7 @@ from typing import BinaryIO
 
 from mesosctl.model import ProxyUrl
 from tests.ports import free_port
+from tests.waiting import wait_for_port
 
 USER = "anna"
 PASSWORD = "p@ss: /%&<'\"$"
@@ -141,16 +140,7 @@ def tinyproxy(folder: Path, *settings: str) -> Iterator[ProxyUrl]:
 def _running(command: Sequence[str], address: str, port: int) -> Iterator[None]:
     with subprocess.Popen(command, stdout=subprocess.DEVNULL) as process:
         try:
-            deadline = time.monotonic() + 60
-            while not _listens(address, port):
-                assert process.poll() is None, f"{command[0]} has exited"
-                assert time.monotonic() < deadline, f"{command[0]} does not listen"
-                time.sleep(0.1)
+            wait_for_port(port, address, process)
             yield
         finally:
             process.terminate()
-
-
-def _listens(address: str, port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((address, port)) == 0

@@ -34,6 +34,7 @@ from tests.bench import processes
 from tests.ports import free_port
 from tests.server_certificates import chain_for
 from tests.stand_in_marathon import StandInMarathon
+from tests.waiting import eventually
 
 TASKS = 10
 _INGRESS_ADDRESS, _RESOLVER, _UPSTREAM = "127.0.55.1", "127.0.55.2", "127.0.55.3"
@@ -228,9 +229,7 @@ def _answer(address: str, port: int, host: str) -> str:
 
 def _seconds_until(holds: Callable[[], bool]) -> float:
     began = time.monotonic()
-    while not holds():
-        assert time.monotonic() < began + 300, "timed out"
-        time.sleep(0.002)
+    eventually(holds, interval=0.002)
     return time.monotonic() - began
 
 

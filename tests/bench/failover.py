@@ -23,7 +23,7 @@ import time
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from datetime import datetime
 from pathlib import Path
 from typing import Any, NamedTuple, TypeVar
@@ -33,6 +33,7 @@ import aiohttp
 from mesosctl.runtime.balancing.follower import MarathonFollower
 from tests import processes
 from tests.bench.beside_nomad import GET_NOMAD, NAMESPACES, THIS_CHECKOUT, cgroups_of_nomad, remove_cgroups_of_nomad
+from tests.waiting import eventually
 
 T = TypeVar("T")
 
@@ -63,13 +64,7 @@ def call(port: int, path: str, body: object = None) -> tuple[int, Any]:
 
 def until(look: Callable[[], T]) -> T:
     """Return the first result that is true. Servers may be away meanwhile."""
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < deadline:
-        with suppress(OSError, http.client.HTTPException):
-            if result := look():
-                return result
-        time.sleep(0.05)
-    raise TimeoutError(f"waited {PATIENCE_SECONDS:.0f} s")
+    return eventually(look, PATIENCE_SECONDS, ignoring=(OSError, http.client.HTTPException), interval=0.05)
 
 
 class System(ABC):

@@ -31,6 +31,7 @@ from tests.bench.fake_agents import FRAMEWORK
 from tests.bench.framework import Framework, task
 from tests.bench.processes import cpu_seconds, megabytes
 from tests.ports import free_port
+from tests.waiting import eventually
 
 LIMIT = 600.0
 """Seconds after which the bench gives up."""
@@ -145,11 +146,7 @@ class SwarmProcesses:
 
 
 def wait_until(condition: Callable[[], bool], complaint: Callable[[], str] = str) -> None:
-    end = time.monotonic() + LIMIT
-    while not condition():
-        if time.monotonic() > end:
-            raise TimeoutError(complaint())
-        time.sleep(0.02)
+    eventually(condition, LIMIT, explain=complaint, interval=0.02)
 
 
 def measure(folder: Path, agents: int, tasks_each: int, launched: int, idle: float = IDLE_SECONDS) -> dict[str, float]:

@@ -8,12 +8,13 @@ import json
 import os
 import subprocess
 import sys
-import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
 from typing import Any
+
+from tests.waiting import eventually
 
 SLEEPER = "sleep 1000"
 CPU_SHARE, MEM = 0.005, 10
@@ -21,13 +22,7 @@ PATIENCE_SECONDS = 120.0
 
 
 def until(condition: Callable[[], object], pause: float = 0.01) -> None:
-    deadline = time.monotonic() + PATIENCE_SECONDS
-    while time.monotonic() < deadline:
-        with suppress(ConnectionError):
-            if condition():
-                return
-        time.sleep(pause)
-    raise TimeoutError(f"waited {PATIENCE_SECONDS:.0f} s")
+    eventually(condition, PATIENCE_SECONDS, ignoring=(ConnectionError,), interval=pause)
 
 
 def call(port: int, path: str, body: object = None, method: str = "GET") -> Any:

@@ -11,15 +11,14 @@ import contextlib
 import os
 import shlex
 import shutil
-import socket
 import subprocess
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from types import TracebackType
 
 from tests.ports import free_port
+from tests.waiting import wait_for_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin") or "sshd"
 STATE = Path("/var/lib/mesosctl")
@@ -142,15 +141,7 @@ def _public(key: Path) -> str:
 
 
 def _wait_for(target: Target) -> None:
-    deadline = time.monotonic() + 60
-    while time.monotonic() < deadline:
-        with socket.socket() as sock:
-            if sock.connect_ex((target.address, target.port)) == 0:
-                return
-        if target.process.poll() is not None:
-            break
-        time.sleep(0.05)
-    raise RuntimeError(f"sshd of {target.name} does not listen; its log is beside its sshd_config")
+    wait_for_port(target.port, target.address, target.process)
 
 
 def is_possible() -> bool:

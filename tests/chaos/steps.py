@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from mesosctl.errors import MesosctlError
+from mesosctl.support.polling import wait_until
 
 PATIENCE = 300.0
 """Seconds for what must hold between faults, on a busy machine."""
@@ -32,8 +32,5 @@ def step(name: str) -> Iterator[None]:
 
 def until(what: str, holds: Callable[[], bool]) -> None:
     """Wait until something holds. Raises MesosctlError that says what does not."""
-    end = time.monotonic() + PATIENCE
-    while not holds():
-        if time.monotonic() > end:
-            raise MesosctlError(f"after {PATIENCE:.0f} s it is still not so that {what}")
-        time.sleep(0.5)
+    if not wait_until(holds, timeout=PATIENCE, interval=0.5):
+        raise MesosctlError(f"waited {PATIENCE:.0f} s in vain until {what}")

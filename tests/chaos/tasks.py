@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 from mesosctl.clients.errors import Exists, Locked, NotFound, Unavailable
 from mesosctl.clients.marathon import MarathonClient
 from mesosctl.errors import MesosctlError
+from mesosctl.support.polling import retry
 from mesosctl.transport import TransportError
 from tests.chaos.steps import PATIENCE, until
 from tests.cluster.campaign import AGENTS
@@ -127,14 +128,7 @@ class App:
 
 def insist(ask: Callable[[], Answer]) -> Answer:
     """Ask Marathon until it answers: it may just elect a leader."""
-    end = time.monotonic() + PATIENCE
-    while True:
-        try:
-            return ask()
-        except (TransportError, Unavailable):
-            if time.monotonic() > end:
-                raise
-        time.sleep(0.5)
+    return retry(ask, on=(TransportError, Unavailable), timeout=PATIENCE, interval=0.5)
 
 
 def create(marathon: MarathonClient, app: dict[str, Any]) -> None:

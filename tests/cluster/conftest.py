@@ -7,7 +7,6 @@ import os
 import socket
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -24,6 +23,7 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind, Lab
 from tests import bystanders
 from tests.conftest import temporary_lab
+from tests.waiting import eventually
 
 PASSWORD = "p@ss: /%&<'\"$ ü"
 """For the proxies of the inventory: everything that some file format gives a meaning to."""
@@ -36,9 +36,6 @@ PROXY = {
     "no_proxy": {"domains": ["corp.example"], "cidrs": ["172.30.0.0/16"]},
 }
 
-
-PATIENCE = 240.0
-"""Seconds to wait for a condition, on a machine that has much else to do. Only a failing test waits that long."""
 
 Broken = set[tuple[str, str]]
 """Hosts and tests of promises that are broken."""
@@ -87,11 +84,7 @@ class Cluster:
 
     def green_status(self) -> dict[str, Any]:
         """What `status` says as soon as the cluster is green: programs take a moment to reconnect after a restart."""
-        end = time.monotonic() + PATIENCE
-        while not (status := self.status())["green"]:
-            assert time.monotonic() < end, self.status_text()
-            time.sleep(0.5)
-        return status
+        return eventually(lambda: status if (status := self.status())["green"] else {}, explain=self.status_text)
 
     def status_text(self) -> str:
         """The same, for people."""
@@ -112,10 +105,7 @@ class Cluster:
 
     def comes_to_break(self, expected: Broken) -> None:
         """Wait until `verify` finds that broken, and nothing else: what is stopped takes a moment to be missed."""
-        end = time.monotonic() + PATIENCE
-        while (found := self.broken()) != expected and time.monotonic() < end:
-            time.sleep(1)
-        assert found == expected, f"missed: {expected - found}; besides: {found - expected}"
+        eventually(lambda: self.broken() == expected, explain=lambda: f"broken: {self.broken()}, not {expected}")
 
     def changed(self, *arguments: str) -> list[str]:
         """`host resource` for all that a run changed."""
@@ -205,14 +195,6 @@ def page(url: str) -> str:
             return body.decode()
     except OSError:
         return ""
-
-
-def eventually(holds: Callable[[], bool], seconds: float = PATIENCE) -> None:
-    """Wait until something holds; fail after that many seconds."""
-    end = time.monotonic() + seconds
-    while not holds():
-        assert time.monotonic() < end, "did not come to hold in time"
-        time.sleep(0.5)
 
 
 @pytest.fixture(scope="session")

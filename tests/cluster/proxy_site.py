@@ -23,8 +23,8 @@ from typing import TypeVar
 
 from mesosctl.inspection import proxy_trial
 from mesosctl.lab import Lab
-from tests.cluster.conftest import PATIENCE, eventually
 from tests.ports import free_port
+from tests.waiting import TIMEOUT, eventually
 
 AnyServer = TypeVar("AnyServer", bound=socketserver.ThreadingTCPServer)
 
@@ -186,7 +186,7 @@ def _running(command: list[str], address: str, port: int) -> Iterator[None]:
         yield
     finally:
         process.terminate()
-        process.wait(timeout=PATIENCE)
+        process.wait(timeout=TIMEOUT)
 
 
 def _listens(address: str, port: int) -> bool:

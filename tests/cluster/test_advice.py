@@ -15,9 +15,9 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.advice import commands_in
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import full, initialized
 from tests.cluster.workload import WEB, Workload
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,8 @@ from typing import Any
 from urllib.parse import quote
 
 from mesosctl.model.state import state_home
-from tests.cluster.conftest import PASSWORD, Cluster, eventually, srvr_mode, with_status
+from tests.cluster.conftest import PASSWORD, Cluster, srvr_mode, with_status
+from tests.waiting import eventually
 
 
 def test_bootstrap_from_nothing(cluster: Cluster, first_run: dict[str, Any]) -> None:

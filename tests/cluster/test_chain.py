@@ -25,12 +25,13 @@ from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind, Lab
 from tests import lab_proxy
 from tests.cluster import rhel
-from tests.cluster.conftest import eventually, page
+from tests.cluster.conftest import page
 from tests.cluster.desk import Desk
 from tests.cluster.proxy_site import PASSWORD, USER, site
 from tests.conftest import temporary_lab
 from tests.demo import readme_inventory
 from tests.lab_proxy import LabProxy
+from tests.waiting import eventually
 
 ROOT = Path(__file__).parents[2]
 CLONE = ("README.md", "pyproject.toml", "mesosctl", "examples")

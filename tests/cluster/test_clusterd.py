@@ -11,10 +11,11 @@ import pytest
 from mesosctl.distribution import bundled
 from mesosctl.lab import ImageKind
 from tests.cluster.by_hand import ACCEPTED, HOST
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.conftest import temporary_lab
 from tests.repositories import sign_debs
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

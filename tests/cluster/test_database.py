@@ -15,10 +15,11 @@ import pytest
 import yaml
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize
 from tests.cluster.shop import EXAMPLE, IMAGES, Customers, load_image
 from tests.conftest import temporary_lab
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

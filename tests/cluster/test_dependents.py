@@ -13,9 +13,10 @@ import pytest
 from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import VOLUMES
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

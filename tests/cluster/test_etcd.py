@@ -8,9 +8,9 @@ from pathlib import Path
 import pytest
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import cluster_of, initialize
 from tests.cluster.shop import load_image
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

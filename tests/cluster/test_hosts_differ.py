@@ -18,10 +18,10 @@ from mesosctl import lab
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.security import certificates
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import initialized
 from tests.cluster.workload import Workload
 from tests.ports import free_port
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

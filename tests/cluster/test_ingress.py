@@ -12,10 +12,11 @@ import pytest
 from mesosctl import lab
 from mesosctl.lab import ImageKind
 from mesosctl.transport.http import Login
-from tests.cluster.conftest import eventually, page
+from tests.cluster.conftest import page
 from tests.cluster.ingress_app import APP, https
 from tests.cluster.labs import cluster_of, initialize
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -18,10 +18,11 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.apt import INSTALL
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import Cluster, page
 from tests.cluster.ingress_app import APP, https
 from tests.cluster.playbooks import play
 from tests.conftest import temporary_lab
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -20,9 +20,10 @@ from kazoo.exceptions import KazooException
 from kazoo.handlers.threading import KazooTimeoutError
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import PATIENCE, Cluster, eventually, with_status
+from tests.cluster.conftest import Cluster, with_status
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
+from tests.waiting import TIMEOUT, eventually
 
 SERVERS = ("h1", "h2", "h3")
 LOCK = "/run/mesosctl.lock"
@@ -218,7 +219,7 @@ def test_ctrl_c_says_what_was_done(ready: Cluster) -> None:
     process = start(ready)
     said = wait_for_line(process, "^== configure")
     process.send_signal(signal.SIGINT)
-    rest, _ = process.communicate(timeout=PATIENCE)
+    rest, _ = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 130, said + rest
     summary = next(line for line in rest.splitlines() if line.startswith("bootstrap "))
     assert "interrupted" in summary
@@ -239,7 +240,7 @@ def paused(ready: Cluster) -> Iterator[subprocess.Popen[str]]:
     process.send_signal(signal.SIGSTOP)
     yield process
     process.send_signal(signal.SIGCONT)
-    process.communicate(timeout=PATIENCE)
+    process.communicate(timeout=TIMEOUT)
     assert process.returncode == 0, "the first run was not disturbed"
 
 
@@ -267,7 +268,7 @@ def test_a_second_run_is_refused_on_this_machine_and_on_another(
     other.write_text("0123456789abcdef0123456789abcdef\n")
     elsewhere = ("unshare", "--mount", "sh", "-c", f'mount --bind {other} /etc/machine-id && exec "$@"', "sh")
     process = start(ready, prefix=elsewhere, MESOSCTL_STATE=str(tmp_path / "state"))
-    said, _ = process.communicate(timeout=PATIENCE)
+    said, _ = process.communicate(timeout=TIMEOUT)
     assert process.returncode == 4, said
     assert re.search(rf"h1-h3 are locked by \w+@{socket.gethostname()} for bootstrap since ", said), said
     assert changes_of_other_runs(ready) == before

@@ -14,7 +14,8 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.distribution.debian import package_source
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import Cluster, page
+from tests.waiting import eventually
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "nginx.json"
 MARATHONS = ("h1", "h2", "h3")

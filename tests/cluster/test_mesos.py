@@ -14,7 +14,8 @@ from typing import Any
 
 import pytest
 
-from tests.cluster.conftest import PATIENCE, Cluster, eventually, with_status
+from tests.cluster.conftest import Cluster, with_status
+from tests.waiting import TIMEOUT, eventually
 
 MASTERS = ("h1", "h2", "h3")
 AGENTS = ("h4", "h5")
@@ -40,7 +41,7 @@ def run_tasks(cluster: Cluster, *commands: str) -> None:
     subprocess.run(
         [sys.executable, "-m", "mesosctl.runtime.framework.example", f"zk://{cluster.servers()}/mesos", *commands],
         capture_output=True,
-        timeout=PATIENCE,
+        timeout=TIMEOUT,
         check=True,
     )
 

@@ -14,9 +14,10 @@ from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState, state_home
 from mesosctl.transport.http import Login
 from tests.alert_receivers import TOKEN, MailServer, Webhook, serving
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, initialize
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

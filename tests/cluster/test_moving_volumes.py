@@ -8,8 +8,8 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import initialized
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.hosts, pytest.mark.slow]
 

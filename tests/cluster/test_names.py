@@ -11,10 +11,11 @@ import pytest
 
 from mesosctl import lab
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of, initialize
 from tests.cluster.named_apps import CLIENTS, UPSTREAM, VIP, WEB, apply
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

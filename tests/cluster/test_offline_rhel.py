@@ -12,13 +12,14 @@ import pytest
 
 from mesosctl.distribution.offline import contents
 from mesosctl.errors import ExitCode
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_on
 from tests.cluster.offline_app import app_file
 from tests.cluster.rhel import REPOSITORY, RPMS, mirror_zookeeper, rhel_lab
 from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
 from tests.demo import get
 from tests.repositories import needs_dnf, rpm_repository, served
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, needs_dnf]
 

@@ -16,9 +16,10 @@ from mesosctl import lab
 from mesosctl.lab import ImageKind
 from mesosctl.lab.state import locked
 from tests.cluster import zookeeper_release
-from tests.cluster.conftest import Cluster, eventually, srvr_mode
+from tests.cluster.conftest import Cluster, srvr_mode
 from tests.cluster.labs import cluster_of, leftovers
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -9,12 +9,13 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from mesosctl.resources.program import assemble
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.cluster.rhel import rhel_lab
 from tests.cluster.updates import PACKAGE, started, update_on, version
 from tests.cluster.workload import Workload
 from tests.repositories import rpm_repository
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 HOSTS = ("h1", "h2", "h3")

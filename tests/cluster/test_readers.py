@@ -19,10 +19,11 @@ from mesosctl.resources.types import ANY_SERVICE, Command, Resource, Service
 from mesosctl.tasks.components import COMPONENTS
 from tests import lab_proxy
 from tests.cluster import traced
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialized
 from tests.conftest import temporary_lab
 from tests.lab_proxy import LabProxy
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

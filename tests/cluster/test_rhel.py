@@ -17,12 +17,13 @@ from mesosctl.resources.program import APPLY, compile_program
 from mesosctl.resources.types import File, Updates
 from mesosctl.tasks.zookeeper.package import PINNED_SHA256, PINNED_VERSION
 from tests.cluster import proxy_site
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import Cluster, page
 from tests.cluster.labs import initialized
 from tests.cluster.proxy_site import Site
 from tests.cluster.rhel import RPMS, mirror_zookeeper, rhel_lab, serve, use_repository
 from tests.cluster.rhel_packages import ENGINE, SSH_VERSIONS, TOOLS, packages, write
 from tests.demo import APP, get
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

@@ -14,9 +14,10 @@ import pytest
 
 from mesosctl.lab import ImageKind
 from tests.cluster.campaign import AGENTS, MASTERS, Campaign, ask, leaders
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import cluster_of
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 PINGS = {"agent_ping_timeout": "2secs", "max_agent_ping_timeouts": "3"}

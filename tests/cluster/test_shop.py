@@ -12,11 +12,12 @@ import pytest
 import yaml
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.desk import Desk, blocks
 from tests.cluster.shop import EXAMPLE, Customers, failed, load_images
 from tests.cluster.updates import update_on, version
 from tests.conftest import temporary_lab
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.hosts
 

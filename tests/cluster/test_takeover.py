@@ -12,8 +12,9 @@ from mesosctl.distribution import bundled
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster.by_hand import ACCEPTED, HOST
-from tests.cluster.conftest import Cluster, eventually, page
+from tests.cluster.conftest import Cluster, page
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 
 @pytest.fixture

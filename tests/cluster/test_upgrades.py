@@ -17,9 +17,10 @@ from mesosctl.errors import ExitCode
 from mesosctl.inventory.load import load_inventory
 from mesosctl.lab import ImageKind
 from mesosctl.model.state import ClusterState
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import DATABASE, VOLUMES, WEB, Workload
+from tests.waiting import eventually
 
 LAST_RELEASE = "6d2a280a"
 ROLES = {"h1": "zookeeper master marathon agent", "h2": "zookeeper agent", "h3": "zookeeper"}

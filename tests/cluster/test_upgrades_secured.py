@@ -15,9 +15,10 @@ import pytest
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
 from tests.cluster import intruder
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
 from tests.cluster.labs import initialize, released
 from tests.cluster.workload import VOLUMES, Workload
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -8,9 +8,9 @@ import pytest
 
 from mesosctl.errors import ExitCode
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import initialized
 from tests.cluster.workload import DATABASE
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

@@ -7,8 +7,8 @@ import json
 import pytest
 
 from mesosctl.lab import ImageKind
-from tests.cluster.conftest import eventually
 from tests.cluster.labs import cluster_of
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 

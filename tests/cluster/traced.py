@@ -8,7 +8,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
+from tests.waiting import eventually
 
 _FOLDER = "/var/tmp/traced"
 _CALL = re.compile(r'(?P<pid>\d+) +\w+\([^"]*"(?P<path>[^"]*)".*?(?:= \d+<(?P<resolved>[^>]*)>)?$')

@@ -11,7 +11,8 @@ from kazoo.security import OPEN_ACL_UNSAFE
 
 from mesosctl.clients.zookeeper import session
 from mesosctl.inventory.load import load_inventory
-from tests.cluster.conftest import Cluster, eventually
+from tests.cluster.conftest import Cluster
+from tests.waiting import eventually
 
 VOLUMES = {"flags": {"mesos_role": "marathon", "mesos_authentication_principal": "marathon"}}
 """What the inventory's `marathon` needs for persistent volumes."""

@@ -7,7 +7,6 @@ import json
 import os
 import subprocess
 import sys
-import time
 import urllib.request
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -71,18 +70,3 @@ def running_agent(master: FakeMaster, folder: Path, *flags: str) -> Iterator[Age
     finally:
         master.send(agent_protocol.ShutdownFramework(FRAMEWORK_ID))
         agent.stop()
-
-
-def eventually(condition: Any, seconds: float = 60.0) -> None:
-    deadline = time.monotonic() + seconds
-    while not holds(condition):
-        assert time.monotonic() < deadline, "it never came about"
-        time.sleep(0.05)
-
-
-def holds(condition: Any) -> bool:
-    """A missing file means not yet: `Path.glob` also fails if a directory is removed while it is searched."""
-    try:
-        return bool(condition())
-    except FileNotFoundError:
-        return False

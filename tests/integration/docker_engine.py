@@ -8,7 +8,6 @@ import re
 import shutil
 import subprocess
 import tarfile
-import time
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,11 +15,11 @@ from pathlib import Path
 import pytest
 
 from mesosctl.lab.image import discard
+from tests.waiting import wait_until_started
 
 IMAGE = f"mesosctl-test-tiny-{os.getpid()}:latest"
 PROGRAMS = ("sh", "cat", "sleep", "env", "head", "tail", "ls", "id", "touch")
 
-START_SECONDS = 60.0
 BRIDGE = f"tests{os.getpid()}"
 
 
@@ -46,11 +45,7 @@ def engine(folder: Path) -> Iterator[None]:
         environment.setenv("DOCKER_HOST", f"unix://{socket}")
         environment.setenv("MESOS_DOCKER_SOCKET", str(socket))
         try:
-            deadline = time.monotonic() + START_SECONDS
-            while not _answers():
-                running = process.poll() is None and time.monotonic() < deadline
-                assert running, (folder / "log").read_text()
-                time.sleep(0.2)
+            wait_until_started(process, _answers, (folder / "log").read_text)
             yield
         finally:
             process.terminate()

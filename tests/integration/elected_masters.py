@@ -8,12 +8,12 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 from tests.ports import TASK_PORTS_FLAG, free_port
+from tests.waiting import ends_of_logs, eventually
 
 WAIT_SECONDS = 60.0
 SESSION_SECONDS = 4.0
@@ -94,11 +94,7 @@ class Cluster:
         return (self.folder / f"{name}.log").read_text()
 
     def wait(self, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + WAIT_SECONDS
-        while not condition():
-            if time.monotonic() > end:
-                raise AssertionError("\n".join(path.read_text() for path in self.folder.glob("*.log")))
-            time.sleep(0.02)
+        eventually(condition, WAIT_SECONDS, explain=lambda: ends_of_logs(self.folder))
 
     def stop(self) -> None:
         for process in self._running.values():

@@ -9,7 +9,6 @@ import shlex
 import socket
 import subprocess
 import sys
-import time
 import urllib.error
 import urllib.request
 from contextlib import closing
@@ -18,6 +17,7 @@ import pytest
 
 from mesosctl import dev
 from tests.ports import free_port
+from tests.waiting import eventually
 
 SERVER = """
 import http.server, os, time
@@ -38,13 +38,6 @@ http.server.ThreadingHTTPServer.request_queue_size = 128
 http.server.ThreadingHTTPServer(("", int(os.environ["PORT0"])), Handler).serve_forever()
 """
 """It dies at SIGTERM, without finishing its requests."""
-
-
-def eventually(holds):
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.05)
 
 
 class Site:

@@ -8,7 +8,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,6 +16,7 @@ from typing import Any
 from tests.integration.programs import Programs
 from tests.logs import assert_no_traceback
 from tests.ports import free_port
+from tests.waiting import eventually
 
 WAIT_SECONDS = 60.0
 SESSION_SECONDS = 6.0
@@ -123,11 +123,7 @@ class Marathon:
         self.until(lambda: self.get("/v2/deployments").json == [])
 
     def until(self, condition: Callable[[], Any], seconds: float = WAIT_SECONDS) -> Any:
-        end = time.monotonic() + seconds
-        while not (found := self._tried(condition)):
-            assert time.monotonic() < end, self.log.read_text()[-10_000:]
-            time.sleep(0.05)
-        return found
+        return eventually(condition, seconds, ignoring=(OSError,), explain=lambda: self.log.read_text()[-10_000:])
 
     def events(self, query: str = "") -> Iterator[tuple[str, Any]]:
         """Kind and JSON of what comes on the event stream, without end."""
@@ -145,12 +141,6 @@ class Marathon:
                     yield kind, json.loads(value)
         finally:
             connection.close()
-
-    def _tried(self, condition: Callable[[], Any]) -> Any:
-        try:
-            return condition()
-        except OSError:
-            return None
 
 
 @contextmanager

@@ -21,6 +21,7 @@ from typing import Any
 
 from tests import processes
 from tests.ports import SITE_PORTS, free_port
+from tests.waiting import ends_of_logs, eventually
 
 WAIT_SECONDS = 180.0
 FIRST_PORT, PORTS_OF_AN_AGENT = SITE_PORTS[0], 200
@@ -117,12 +118,7 @@ class Site:
             processes.kill(*pids)
 
     def wait(self, condition: Callable[[], object], complaint: Callable[[], str] = str) -> None:
-        end = time.monotonic() + WAIT_SECONDS
-        while not condition():
-            if time.monotonic() > end:
-                logs = "\n".join(path.read_text()[-5000:] for path in self.folder.glob("*.log"))
-                raise AssertionError(f"{complaint()}\n{logs}")
-            time.sleep(0.05)
+        eventually(condition, explain=lambda: f"{complaint()}\n{ends_of_logs(self.folder)}")
 
     def stop(self) -> None:
         """All agents with their tasks, and the masters."""

@@ -8,12 +8,11 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 from typing import Any
 
-from tests.integration.agent import holds
 from tests.ports import TASK_PORTS_FLAG, free_port
+from tests.waiting import ends_of_logs, eventually
 
 WAIT_SECONDS = 60.0
 
@@ -79,11 +78,7 @@ class Programs:
         return found
 
     def wait(self, condition: Any) -> None:
-        end = time.monotonic() + WAIT_SECONDS
-        while not holds(condition):
-            if time.monotonic() > end:
-                raise AssertionError("\n".join(path.read_text() for path in self.folder.glob("*.log")))
-            time.sleep(0.02)
+        eventually(condition, WAIT_SECONDS, explain=lambda: ends_of_logs(self.folder))
 
     def stop(self) -> None:
         for program in list(self._running):

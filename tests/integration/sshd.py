@@ -5,10 +5,8 @@ from __future__ import annotations
 import fcntl
 import os
 import shutil
-import socket
 import subprocess
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -16,6 +14,7 @@ from pathlib import Path
 from mesosctl.model import Cluster, Host, Secret, Ssh
 from tests import processes
 from tests.ports import free_port
+from tests.waiting import wait_for_port
 
 SSHD = shutil.which("sshd", path="/usr/sbin:/usr/local/sbin:" + os.environ.get("PATH", ""))
 
@@ -89,15 +88,6 @@ class Sshd:
             ssh=Ssh(port=self.port, **ssh),  # type: ignore[arg-type]
             host_keys=(self.public_key,) if pinned else (),
         )
-
-
-def wait_for_port(port: int) -> None:
-    for _ in range(1200):
-        with socket.socket() as sock:
-            if sock.connect_ex(("127.0.0.1", port)) == 0:
-                return
-        time.sleep(0.05)
-    raise AssertionError(f"sshd does not listen on port {port}")
 
 
 def make_cluster(state: Path, *hosts: Host) -> Cluster:

@@ -21,18 +21,12 @@ import pytest
 from mesosctl.security import certificates
 from tests import pebble as pebbles
 from tests.ports import free_port
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
 SHOP, TOKEN = "shop.example", "t" * 43
 GUARDED = {"redirects": True, "auth": f"staff:anna:$6$salt${'a' * 86}", "networks": ["192.0.2.0/24"]}
-
-
-def eventually(holds):
-    end = time.monotonic() + 400
-    while not holds():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.2)
 
 
 class IngressHost:
@@ -135,7 +129,7 @@ def test_restart_orders_nothing_and_renewal_needs_no_other_host(site):
     record.write_text(json.dumps(json.loads(record.read_text()) | {"renew_at": time.time() + 1}))
     first.start(SHOP, "new.example")
     serials = []
-    eventually(lambda: serials.append(first.serial(SHOP)) or serials[-1] != serial)
+    eventually(lambda: serials.append(first.serial(SHOP)) or serials[-1] != serial, 400)
     assert None not in serials, "the old certificate is served until the new one is"
     assert pebble.count("Issued certificate") == 3
 
@@ -163,7 +157,7 @@ def test_failing_names_get_the_fallback_and_a_reason_and_block_no_other(site):
 
     pebble.resolve("lost.example", first.address)
     first.process.send_signal(signal.SIGHUP)
-    eventually(lambda: first.serial("lost.example"))
+    eventually(lambda: first.serial("lost.example"), 400)
 
 
 def test_orders_go_through_the_proxy_and_verify_the_server(site):
@@ -182,7 +176,7 @@ def test_orders_go_through_the_proxy_and_verify_the_server(site):
             first.stop()
             first.acme["authorities"] = pebble.https_authority
             first.start(SHOP)
-            eventually(lambda: first.serial(SHOP))
+            eventually(lambda: first.serial(SHOP), 400)
             assert f"CONNECT 127.0.0.1:{pebble.port}" in log.read_text()
         finally:
             proxy.kill()

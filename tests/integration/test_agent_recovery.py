@@ -28,12 +28,13 @@ from mesosctl.runtime.protocol.resources import Resource, Volume
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo, TaskStatus
 from mesosctl.runtime.resources import Resources
 from tests import processes
-from tests.integration.agent import TERMINAL, eventually
+from tests.integration.agent import TERMINAL
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK, FRAMEWORK_ID, FakeMaster
 from tests.integration.isolation import ROOT, groups, needs_cgroups, remove_groups
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site, site
 from tests.logs import assert_no_traceback
 from tests.processes import processes_of, wait_for_processes
+from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

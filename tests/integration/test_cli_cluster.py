@@ -23,6 +23,7 @@ import pytest
 from mesosctl.lab import ImageKind, Lab
 from tests import lab_proxy
 from tests.conftest import LabFactory
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -206,10 +207,7 @@ class Proxy:
 
 def wait_until_green(mesosctl: Mesosctl) -> None:
     """A member that was away needs a moment to find its leader."""
-    end = time.monotonic() + 120
-    while not mesosctl_is_green(mesosctl):
-        assert time.monotonic() < end, mesosctl("status", status=1)
-        time.sleep(1)
+    eventually(lambda: mesosctl_is_green(mesosctl), explain=lambda: mesosctl("status", status=1))
 
 
 def mesosctl_is_green(mesosctl: Mesosctl) -> bool:
@@ -314,11 +312,8 @@ class TestRemote:
                 break
         process.send_signal(signal.SIGINT)
         assert process.wait(30) == 0
-        end = time.monotonic() + 40
         left = "pgrep -f '[t]ail -n 0 -F|[j]ournalctl --quiet' || echo none"
-        while {host["output"] for host in mesosctl.json("exec", left)["hosts"].values()} != {"none"}:
-            assert time.monotonic() < end
-            time.sleep(2)
+        eventually(lambda: {host["output"] for host in mesosctl.json("exec", left)["hosts"].values()} == {"none"}, 40)
 
 
 FILES = (

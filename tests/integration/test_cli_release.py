@@ -6,8 +6,9 @@ import subprocess
 import sys
 
 from mesosctl.errors import ExitCode
-from tests.integration.ingress_site import SERVER, eventually, site
+from tests.integration.ingress_site import SERVER, site
 from tests.ports import free_port
+from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

@@ -5,7 +5,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 import urllib.request
 from pathlib import Path
 
@@ -15,6 +14,7 @@ from mesosctl import dev
 from mesosctl.errors import RefusedError
 from tests import processes
 from tests.integration.dev_state import own_state
+from tests.waiting import eventually
 
 __all__ = ["own_state"]  # fixtures
 
@@ -34,11 +34,7 @@ def run_app(cluster, marker):
 
 
 def process_of(marker):
-    end = time.monotonic() + 60
-    while not (marker.exists() and marker.read_text().strip()):
-        assert time.monotonic() < end, "the app does not run"
-        time.sleep(0.1)
-    return int(marker.read_text())
+    return int(eventually(lambda: marker.read_text().strip()))
 
 
 def is_alive(process):

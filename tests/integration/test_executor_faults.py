@@ -2,13 +2,13 @@
 
 import json
 import os
-import time
 import urllib.request
 
 import pytest
 
 from mesosctl import dev
 from mesosctl.runtime.process.processes import is_alive
+from tests.waiting import eventually
 
 # Every Python of the cluster runs this first. A task whose id contains "defect" makes its executor raise.
 SITECUSTOMIZE = """
@@ -47,14 +47,6 @@ def call(url, body=None):
         return json.load(answer)
 
 
-def until(condition):
-    end = time.monotonic() + 60
-    while not (result := condition()):
-        assert time.monotonic() < end
-        time.sleep(0.05)
-    return result
-
-
 def first_failure(cluster, kind, name, command):
     """Run a command as an app or a pod, and return the message of its failure."""
     resources = {"cpus": 0.01, "mem": 32}
@@ -66,9 +58,9 @@ def first_failure(cluster, kind, name, command):
     call(f"{cluster.urls['marathon']}/v2/{kind}", {"id": f"/{name}-{kind}", **definition})
     if kind == "apps":
         url = f"{cluster.urls['marathon']}/v2/apps/{name}-apps"
-        return until(lambda: call(url)["app"].get("lastTaskFailure"))["message"]
+        return eventually(lambda: call(url)["app"].get("lastTaskFailure"))["message"]
     url = f"{cluster.urls['marathon']}/v2/pods/{name}-pods::status"
-    return until(lambda: call(url).get("terminationHistory"))[0]["message"]
+    return eventually(lambda: call(url).get("terminationHistory"))[0]["message"]
 
 
 @pytest.mark.parametrize("kind", ["apps", "pods"])
@@ -82,4 +74,4 @@ def test_exception_in_the_executor_fails_and_kills_the_task(cluster, kind, tmp_p
     message = first_failure(cluster, kind, "defect", f"echo $$ > {marker}; exec sleep 1000")
     assert message == "The executor failed: ZeroDivisionError: on purpose"
     if marker.exists() and marker.read_text():  # otherwise it was killed even earlier
-        until(lambda: not is_alive(int(marker.read_text())))
+        eventually(lambda: not is_alive(int(marker.read_text())))

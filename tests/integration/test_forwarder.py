@@ -14,6 +14,7 @@ from mesosctl.runtime.names.messages import ResponseCode
 from mesosctl.runtime.names.name_servers import DnsTransport, NameServer, resolve
 from tests.lookups.network import private_network
 from tests.lookups.servers import NXDOMAIN, REFUSED, SERVFAIL, A, Behaviour, serving
+from tests.waiting import eventually_async
 
 ADDRESSES = ("127.0.0.11", "127.0.0.12", "127.0.0.13")
 QUERY = messages.address_query("db.corp.example")
@@ -75,8 +76,7 @@ def test_a_silent_server_is_not_waited_for_and_is_first_again_when_it_returns(st
         assert await code_from(servers) == NXDOMAIN
         first.behaviour = GOOD
         monkeypatch.setattr(name_servers, "_PROBE_SECONDS", 60)
-        while servers[0].is_silent:
-            await asyncio.sleep(0.01)
+        await eventually_async(lambda: not servers[0].is_silent)
         assert await code_from(servers) == 0
 
     asyncio.run(asyncio.wait_for(scenario(), 120))
@@ -127,8 +127,7 @@ def test_queries_for_a_silent_server_are_bounded_and_do_not_crowd_out_our_names(
     async def scenario():
         async with forwarding() as ask:
             assert await ask("127.0.0.2", *[QUERY.message] * 20, messages.address_query("a.own.example").message) == 0
-            while other.asked.total() < 5:
-                await asyncio.sleep(0.01)
+            await eventually_async(lambda: other.asked.total() >= 5)
 
     asyncio.run(asyncio.wait_for(scenario(), 120))
     assert other.asked.total() == 5

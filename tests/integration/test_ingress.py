@@ -17,8 +17,9 @@ from datetime import UTC, datetime
 import pytest
 
 from mesosctl.security import certificates
-from tests.integration.ingress_site import eventually, site
+from tests.integration.ingress_site import site
 from tests.ports import free_port
+from tests.waiting import eventually
 
 __all__ = ["site"]  # fixtures
 

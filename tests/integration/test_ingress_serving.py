@@ -14,7 +14,6 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 from contextlib import ExitStack, closing
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -29,6 +28,7 @@ from mesosctl.shared.marathon_model.app import AppHealthCheck, PortDefinition
 from tests.ports import free_port
 from tests.server_certificates import chain_for, chain_signed_with_sha1
 from tests.stand_in_marathon import StandInMarathon
+from tests.waiting import eventually
 
 HAPROXY = "/usr/sbin/haproxy"
 INTERNAL, OUTSIDE, BALANCER, CDN = "127.0.0.1", "127.0.0.2", "127.0.0.3", "198.51.100.1"
@@ -36,13 +36,6 @@ INTERNAL, OUTSIDE, BALANCER, CDN = "127.0.0.1", "127.0.0.2", "127.0.0.3", "198.5
 EDITION_1 = {"private_ports": True, "strict_headers": True, "strict_paths": True, "cookie_per_app": True}
 AUTH = "staff:anna:$6$salt$IxDD3jeSOb5eB1CX5LBsqZFVkJdido3OUILO5Ifz5iwMuTS4XMS130MTSuDDl3aCI6WouIL9AjRbLCelDCy.g."
 PASSWORD = {"Authorization": "Basic YW5uYTpwYXNzd29yZA=="}
-
-
-def eventually(holds):
-    end = time.monotonic() + 120
-    while not holds():
-        assert time.monotonic() < end, "timed out"
-        time.sleep(0.02)
 
 
 class EchoHandler(BaseHTTPRequestHandler):

@@ -7,7 +7,6 @@ import re
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
@@ -22,6 +21,7 @@ from mesosctl.lab.docker import DockerEngine
 from mesosctl.lab.image import discard, ensure_nginx
 from mesosctl.lab.lifecycle import LABEL
 from mesosctl.lab.state import locked
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.slow
 
@@ -60,13 +60,6 @@ def reaches(made: Lab, source: str, target: str) -> bool:
     address = made.host(target).address
     probe = ["timeout", "1", "bash", "-c", f"read -r line </dev/tcp/{address}/22 && [[ $line == SSH-* ]]"]
     return made.exec(source, probe).returncode == 0
-
-
-def eventually(condition: Callable[[], bool], seconds: float = 60) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, "it did not happen in time"
-        time.sleep(0.2)
 
 
 def labelled(docker: DockerEngine, name: str) -> list[str]:

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -17,6 +17,7 @@ from mesosctl.resources.program import APPLY, STATE_DIR, Lock, compile_program
 from mesosctl.resources.types import Command
 from tests import processes
 from tests.bench.targets import ROOT, Target, Targets, inventory, is_possible
+from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not is_possible(), reason="needs root and mount namespaces")
 
@@ -80,7 +81,7 @@ class Site:
 
     def begun(self, step: str) -> subprocess.Popen[str]:
         process = self.operation(step)
-        until(lambda: self.has("begun") or process.poll() is not None)
+        eventually(lambda: self.has("begun") or process.poll() is not None)
         assert process.poll() is None, process.communicate()
         return process
 
@@ -99,13 +100,6 @@ class Site:
     def sh(self, program: str) -> str:
         command = ["nsenter", "--mount", "--target", str(self.host.process.pid), "sh", "-s"]
         return subprocess.run(command, input=program, capture_output=True, text=True, timeout=60).stdout
-
-
-def until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + 60
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.05)
 
 
 def ended(process: subprocess.Popen[str], code: int) -> str:
@@ -130,7 +124,7 @@ def site(targets: Targets, tmp_path: Path) -> Iterator[Site]:
         process.communicate()
     if site.has("begun") and site.is_locked():
         site.let_go()
-        until(lambda: site.has("done"))
+        eventually(lambda: site.has("done"))
 
 
 def test_ctrl_c_ends_a_wait_and_releases_the_lock(site: Site) -> None:
@@ -138,14 +132,14 @@ def test_ctrl_c_ends_a_wait_and_releases_the_lock(site: Site) -> None:
     program = int(site.host.path(LOCK).read_text().split()[3])
     process.send_signal(signal.SIGINT)
     ended(process, 130)
-    until(lambda: not processes.is_alive(program))
+    eventually(lambda: not processes.is_alive(program))
     assert not site.is_locked()
     assert not site.has("done")
 
 
 def test_a_long_sleep_ends_with_a_killed_client(site: Site) -> None:
     site.begun(f"touch {ROOT}/begun; sleep 3600; touch {ROOT}/done").kill()
-    until(lambda: not site.is_locked())
+    eventually(lambda: not site.is_locked())
     assert not site.has("done")
 
 

@@ -22,8 +22,8 @@ from pathlib import Path
 import pytest
 
 from mesosctl import dev
-from tests.integration.ingress_site import eventually
 from tests.ports import free_port
+from tests.waiting import eventually
 
 RESOLVER, UPSTREAM = "127.0.53.1", "127.0.53.2"
 A, SRV = 1, 33

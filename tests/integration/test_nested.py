@@ -33,6 +33,7 @@ from mesosctl.runtime.protocol.basics import ContainerID
 from mesosctl.runtime.protocol.codec import MediaType, decode, encode
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.recordio import RecordDecoder, frame
+from tests.waiting import eventually_async
 
 Json = dict[str, Any]
 JSON = "application/json"
@@ -259,8 +260,7 @@ def test_all_that_a_container_started_ends_with_it(run: Any) -> None:
         await site.launch("sleep 1000 & echo $! >pid")
         assert await site.wait() == 0
         pid = int(site.sandbox.joinpath("containers/c/pid").read_text())
-        while any(each.pid == pid and not each.is_zombie for each in processes()):
-            await asyncio.sleep(0.02)
+        await eventually_async(lambda: not any(each.pid == pid and not each.is_zombie for each in processes()))
 
     run(test)
 
@@ -372,8 +372,7 @@ def test_it_is_where_its_parent_is(run: Any) -> None:
             command = {"value": f"{script} touch on; while :; do sleep 0.05; done", "user": "nobody"}
             assert await site.call("LAUNCH_NESTED_CONTAINER", command=command) == (200, "")
             sandbox = site.sandbox / "containers" / "c"
-            while not sandbox.joinpath("on").exists():
-                await asyncio.sleep(0.01)
+            await eventually_async(lambda: sandbox.joinpath("on").exists())
             assert (await site.call("KILL_NESTED_CONTAINER", signal=int(signal.SIGTERM)))[0] == 200
             assert await site.wait() == 5 << 8
             user, mounts, pid, last = sandbox.joinpath("stdout").read_text().split()

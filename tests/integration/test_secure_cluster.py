@@ -7,7 +7,6 @@ import os
 import signal
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -31,6 +30,7 @@ from mesosctl.tasks.common import zookeeper_logins
 from mesosctl.transport.http import HttpServer
 from tests.integration.zookeeper import ZooKeeper
 from tests.ports import SITE_PORTS, free_port
+from tests.waiting import eventually
 
 WAIT_SECONDS = 300.0
 INSTANCES = 2
@@ -135,10 +135,7 @@ class Hosts:
         self.wait(lambda: subprocess.run(["bash", "-c", ready], check=False, capture_output=True).returncode == 0)
 
     def wait(self, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + WAIT_SECONDS
-        while not condition():
-            assert time.monotonic() < end, self.logs()[-20_000:]
-            time.sleep(0.3)
+        eventually(condition, WAIT_SECONDS, explain=lambda: self.logs()[-20_000:])
 
 
 @pytest.fixture

@@ -17,9 +17,9 @@ from mesosctl.runtime.protocol.basics import ExecutorID, TaskID
 from mesosctl.runtime.protocol.containers import CommandInfo
 from mesosctl.runtime.protocol.tasks import ExecutorInfo, TaskInfo
 from tests.authority import Authority
-from tests.integration.agent import eventually
 from tests.integration.fake_master import AGENT_ID, FRAMEWORK_ID, FakeMaster
 from tests.integration.restarting_agent import CHECKPOINTED, SLEEP, Site
+from tests.waiting import eventually
 
 ASK = """
 import os, time, urllib.error, urllib.request

@@ -12,7 +12,6 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 from base64 import b64encode
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
@@ -25,6 +24,7 @@ from tests.authority import Authority
 from tests.integration.zookeeper import ZooKeeper
 from tests.logs import assert_no_traceback
 from tests.ports import SITE_PORTS, free_port
+from tests.waiting import eventually
 
 WAIT_SECONDS = 180.0
 SECRETS = {"ops": "s3cret-ops", "agent": "s3cret-agent", "marathon": "s3cret-marathon"}
@@ -147,10 +147,7 @@ class Cluster:
         return self.tasks()
 
     def wait(self, condition: Callable[[], object]) -> None:
-        end = time.monotonic() + WAIT_SECONDS
-        while not condition():
-            assert time.monotonic() < end, self.logs()[-20_000:]
-            time.sleep(0.1)
+        eventually(condition, WAIT_SECONDS, explain=lambda: self.logs()[-20_000:])
 
     def logs(self) -> str:
         return "\n".join(f"{path.name}:\n{path.read_text()[-6000:]}" for path in sorted(self._folder.glob("*.log")))

@@ -26,10 +26,10 @@ from mesosctl.transport import session as session_module
 from mesosctl.transport.prompts import asking_at
 from mesosctl.transport.ssh import OnlyKey, SshConnection, SshTransport
 from tests import processes
-from tests.integration.agent import eventually
 from tests.integration.sshd import SSHD, Sshd, etc_locked, make_cluster, make_key, secret, user
 from tests.integration.transports import Open, failure, key, make_sshd, output, refusal, transport
 from tests.ports import free_port
+from tests.waiting import eventually
 
 __all__ = ["key", "make_sshd", "transport"]  # fixtures
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import asyncio
 import subprocess
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -31,6 +30,7 @@ from tests.integration.zookeeper_jars import DEBIAN, LINES, jars
 from tests.integration.zookeeper_session import connected
 from tests.ports import free_port
 from tests.unit.engine.zookeeper_facts import FUNCTIONS
+from tests.waiting import wait_until_started
 
 pytestmark = pytest.mark.slow
 
@@ -80,11 +80,7 @@ class Server:
         [unit] = service.resources(self.cluster, self.host, assumed("debian"))
         assert isinstance(unit, Service)
         assert self.process
-        end = time.monotonic() + SECONDS
-        while self.sh(unit.ready).returncode:
-            assert self.process.poll() is None, self.log()
-            assert time.monotonic() < end, self.log()
-            time.sleep(0.5)
+        wait_until_started(self.process, lambda: self.sh(unit.ready).returncode == 0, self.log)
 
     def log(self) -> str:
         return "".join(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
 
 import pytest
@@ -18,8 +18,8 @@ from mesosctl.runtime.coordination.registry_zookeeper import ZooKeeperStorage
 from mesosctl.runtime.coordination.session import NoAuthError, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from tests.integration.zookeeper import ZooKeeper
+from tests.waiting import eventually_async
 
-WAIT_SECONDS = 60.0
 TIMEOUT = 30.0
 """Of sessions."""
 VALUES = {f"agents/{number}": b"x" for number in range(20)}
@@ -30,7 +30,7 @@ _paths = itertools.count()
 async def session(zookeeper: ZooKeeper, credentials: str = "") -> AsyncIterator[ZooKeeperSession]:
     found = ZooKeeperSession(parse_zookeeper(zookeeper.url("any", credentials)), TIMEOUT, lambda: None)
     found.start()
-    await until(lambda: found.connected)
+    await eventually_async(lambda: found.connected)
     try:
         yield found
     finally:
@@ -43,17 +43,11 @@ async def candidate(zookeeper: ZooKeeper, path: str, name: str, credentials: str
     election = Election(parse_zookeeper(zookeeper.url(path, credentials)), info, TIMEOUT)
     running = asyncio.create_task(election.run())
     try:
-        await until(lambda: election.leader)
+        await eventually_async(lambda: election.leader)
         yield election
     finally:
         running.cancel()
         await asyncio.wait([running])
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(WAIT_SECONDS):
-        while not condition():
-            await asyncio.sleep(0.02)
 
 
 async def writable(stranger: ZooKeeperSession, path: str) -> list[str]:
@@ -96,13 +90,13 @@ def test_the_leader_protects_what_was_open(
                 after = storage(secured)
                 assert await after.take_over() == VALUES
                 await after.apply({"agents/0": b"y", "agents/new": b"z"})
-                await until(lambda: "These have none: json.info_" in caplog.text)
+                await eventually_async(lambda: "These have none: json.info_" in caplog.text)
                 back = storage(other)
                 assert await back.take_over() == {**VALUES, "agents/0": b"y", "agents/new": b"z"}
                 await back.apply({"agents/new": None})
             last = storage(secured)
             assert await last.take_over() == {**VALUES, "agents/0": b"y"}
-            await until(lambda: "Only clients with the credentials" in caplog.text)
+            await eventually_async(lambda: "Only clients with the credentials" in caplog.text)
             await last.apply({"agents/newer": b"z"})
             assert await writable(stranger, f"/{path}") == []
             leader = await leader_at(stranger, f"/{election}", watch=False)

@@ -14,6 +14,7 @@ from mesosctl.tasks.zookeeper import session
 from tests.authority import Authority
 from tests.integration.candidate import candidate_process
 from tests.integration.zookeeper import ZooKeeper
+from tests.waiting import eventually_async
 
 INVENTORY = """\
 name: zookeeper-tls
@@ -75,13 +76,8 @@ def traffic(server, work, address="127.0.0.1"):
     return bytes(seen)
 
 
-async def until(condition):
-    while not condition():
-        await asyncio.sleep(0.02)
-
-
 async def write_and_read(session):
-    await until(lambda: session.connected)
+    await eventually_async(lambda: session.connected)
     # kazoo blocks its caller at about 270 unsent requests, which would stop the relay in the same event loop.
     values = [b"environment" * 50_000, *(b"environment %d" % number for number in range(200))]
     paths = await asyncio.gather(*(session.create("/n", each, ephemeral=True, sequence=True) for each in values))
@@ -97,15 +93,21 @@ def test_one_port_serves_both_and_tls_hides_password_and_data(server, monkeypatc
 
 def test_rejects_a_server_of_another_authority(server, monkeypatch, tmp_path, caplog):
     monkeypatch.setenv("LIBPROCESS_SSL_CA_FILE", Authority(tmp_path).variables()["LIBPROCESS_SSL_CA_FILE"])
-    assert PASSWORD.encode() not in traffic(server, lambda _: until(lambda: "certificate verify failed" in caplog.text))
+    assert PASSWORD.encode() not in traffic(
+        server, lambda _: eventually_async(lambda: "certificate verify failed" in caplog.text)
+    )
 
 
 def test_rejects_a_certificate_for_another_address(server, caplog):
-    assert PASSWORD.encode() not in traffic(server, lambda _: until(lambda: "mismatch" in caplog.text), "127.0.0.2")
+    assert PASSWORD.encode() not in traffic(
+        server, lambda _: eventually_async(lambda: "mismatch" in caplog.text), "127.0.0.2"
+    )
 
 
 def test_does_not_fall_back_to_plain_text(zookeeper, caplog):
-    assert PASSWORD.encode() not in traffic(zookeeper, lambda _: until(lambda: "Connection dropped" in caplog.text))
+    assert PASSWORD.encode() not in traffic(
+        zookeeper, lambda _: eventually_async(lambda: "Connection dropped" in caplog.text)
+    )
 
 
 def opens_session(port, tls):

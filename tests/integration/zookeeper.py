@@ -5,7 +5,6 @@ from __future__ import annotations
 import signal
 import socket
 import subprocess
-import time
 from pathlib import Path
 
 from mesosctl.facts import assumed
@@ -15,12 +14,12 @@ from mesosctl.tasks.zookeeper import tls
 from mesosctl.tasks.zookeeper.package import class_path
 from tests import needs
 from tests.ports import free_port
+from tests.waiting import ends_of_logs, wait_until_started
 
 _CLASSES = "/usr/share/java/zookeeper.jar:/usr/share/java/zookeeper-jute.jar:/usr/share/java/*"
 _SERVER = "org.apache.zookeeper.server.ZooKeeperServerMain"
 _JAVA_OPTIONS = ("-Xmx256m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 """The server lives too briefly for the optimizing compiler to pay off."""
-_WAIT_SECONDS = 180.0
 
 
 class ZooKeeper:
@@ -53,11 +52,7 @@ class ZooKeeper:
             classes = class_path(cluster, assumed("debian")) if cluster else _CLASSES
             command = ["java", *_JAVA_OPTIONS, "-cp", classes, _SERVER, str(configuration)]
             self._process = subprocess.Popen(command, stdout=log, stderr=log)
-        end = time.monotonic() + _WAIT_SECONDS
-        while not self._serves():
-            waits = time.monotonic() < end and self._process.poll() is None
-            assert waits, (self._process.returncode, (self._folder / "zookeeper.log").read_text()[-5000:])
-            time.sleep(0.05)
+        wait_until_started(self._process, self._serves, lambda: ends_of_logs(self._folder))
 
     def kill(self) -> None:
         """As when its host loses power."""

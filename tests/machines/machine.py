@@ -10,7 +10,6 @@ import ipaddress
 import os
 import signal
 import subprocess
-import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -18,6 +17,7 @@ from pathlib import Path
 from mesosctl.lab.machine import routes
 from mesosctl.lab.state import locked
 from tests.machines.image import Image
+from tests.waiting import wait_until_started
 
 MEMORY_MB = 1024
 BOOT_TIMEOUT = 300.0
@@ -117,13 +117,12 @@ class Machine:
 
     def _until_another_boot(self, before: str) -> None:
         assert self._process
-        end = time.monotonic() + BOOT_TIMEOUT
-        while (now := self.boot_id()) in {"", before}:
-            told = self.console.read_text(errors="replace")[-2000:]
-            assert self._process.poll() is None, f"{self.name} ended: {told}"
-            assert time.monotonic() < end, f"{self.name} did not come up: {told}"
-            time.sleep(1)
-        assert now
+        wait_until_started(
+            self._process,
+            lambda: self.boot_id() not in {"", before},
+            lambda: self.console.read_text(errors="replace")[-2000:],
+            BOOT_TIMEOUT,
+        )
 
 
 @contextmanager

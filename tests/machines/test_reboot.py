@@ -17,8 +17,8 @@ from mesosctl.errors import ExitCode
 from mesosctl.lab.docker import engine
 from mesosctl.lab.image import ensure_nginx
 from mesosctl.lab.state import locked
-from tests.cluster.conftest import eventually
 from tests.machines.conftest import Site, SiteFactory
+from tests.waiting import eventually
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(3600)]
 SERVER, AGENT = "h1", "h2"

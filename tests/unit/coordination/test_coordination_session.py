@@ -15,6 +15,7 @@ from mesosctl.runtime.coordination.detection import leader_at
 from mesosctl.runtime.coordination.session import REPEAT_SECONDS, NoNodeError, Seldom, ZooKeeperSession
 from mesosctl.runtime.protocol.cluster import MasterInfo
 from mesosctl.runtime.protocol.codec import encode
+from tests.waiting import eventually_async
 
 
 def test_the_same_words_come_once_a_minute() -> None:
@@ -43,8 +44,7 @@ def test_a_server_that_cannot_be_reached_leaves_time_for_the_others(monkeypatch:
     async def scenario() -> None:
         session = ZooKeeperSession(ZooKeeperUrl("127.0.0.1:1,127.0.0.1:2,127.0.0.1:3", "/x"), 9.0, lambda: None)
         session.start()
-        while len(timeouts) < 3:
-            await asyncio.sleep(0.01)
+        await eventually_async(lambda: len(timeouts) >= 3)
         await session.close()
 
     monkeypatch.setattr("kazoo.handlers.utils.create_tcp_connection", hang)
@@ -65,8 +65,7 @@ def test_a_single_server_that_never_answers_a_connection_does_not_use_up_the_ses
     async def scenario(port: int) -> None:
         session = ZooKeeperSession(ZooKeeperUrl(f"127.0.0.1:{port}", "/x"), 9.0, lambda: None)
         session.start()
-        while not waits:
-            await asyncio.sleep(0.01)
+        await eventually_async(lambda: waits)
         await session.close()
 
     monkeypatch.setattr("kazoo.protocol.connection.ConnectionHandler._invoke", silence)

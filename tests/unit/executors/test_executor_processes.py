@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import os
 import subprocess
-import time
 from collections.abc import Iterator
 
 import pytest
 
 from mesosctl.runtime.process.processes import descendants, kill_all, kill_tree, members
 from tests.processes import kill
+from tests.waiting import eventually
 
 
 def test_descendants_are_found_in_other_groups_and_sessions() -> None:
@@ -65,10 +65,7 @@ def test_one_look_at_the_host_finds_the_members_of_all_containers(
 
 def assert_only_left(expected: set[int], of: list[int]) -> None:
     """A process that was sent SIGKILL takes a moment to end."""
-    end = time.monotonic() + 60
-    while members(*of) != expected and time.monotonic() < end:
-        time.sleep(0.01)
-    assert members(*of) == expected
+    eventually(lambda: members(*of) == expected, explain=lambda: members(*of))
 
 
 def test_all_of_some_containers_are_killed_and_nobody_else(containers: list[tuple[int, int, int]]) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import re
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
 
@@ -29,6 +29,7 @@ from mesosctl.runtime.server_address import ServerAddress
 from tests.unit.agent.restarts import Disk
 from tests.unit.agent_bench import AGENT_ID, CUSTOM, FRAMEWORK_ID, Bench, task
 from tests.unit.native_driver import NativeDriver, native_driver, recorded
+from tests.waiting import eventually_async
 
 AGENT = "slave(1)"
 
@@ -60,12 +61,6 @@ class Native(Bench):
     def states(self) -> list[str]:
         found = [each.status.state for each in self.sent if isinstance(each, agent_protocol.StatusUpdate)]
         return [each.removeprefix("TASK_") for each in found]
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(20):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 async def replay(session: str) -> None:
@@ -138,7 +133,7 @@ def test_the_life_of_an_executor(caplog: pytest.LogCaptureFixture) -> None:
             assert launched == ["a", "b"]
             running = update(driver, "a", TaskState.TASK_RUNNING, b"1" * 16)
             other.master.send(messages.StatusUpdateMessage(running))
-            await until(lambda: "Executor custom is not registered there" in caplog.text)
+            await eventually_async(lambda: "Executor custom is not registered there" in caplog.text)
             assert bench.states() == []
             driver.master.send(messages.StatusUpdateMessage(running))
             assert (await driver.take(messages.StatusUpdateAcknowledgementMessage)).uuid == b"1" * 16
@@ -149,7 +144,9 @@ def test_the_life_of_an_executor(caplog: pytest.LogCaptureFixture) -> None:
             assert (await driver.take(messages.FrameworkToExecutorMessage)).data == b"to"
             answer = messages.ExecutorToFrameworkMessage(AGENT_ID, FRAMEWORK_ID, CUSTOM.executor_id, b"fro")
             driver.master.send(answer)
-            await until(lambda: agent_protocol.ExecutorMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"fro") in bench.sent)
+            await eventually_async(
+                lambda: agent_protocol.ExecutorMessage(FRAMEWORK_ID, CUSTOM.executor_id, b"fro") in bench.sent
+            )
             bench.agent.from_master(agent_protocol.ShutdownExecutor(FRAMEWORK_ID, CUSTOM.executor_id))
             await driver.take(messages.ShutdownExecutorMessage)
 
@@ -202,7 +199,7 @@ def test_where_executors_need_tokens(caplog: pytest.LogCaptureFixture) -> None:
         ):
             drivers.start()
             stranger.master.send(messages.RegisterExecutorMessage(FRAMEWORK_ID, CUSTOM.executor_id))
-            await until(lambda: "The sender is not executor custom" in caplog.text)
+            await eventually_async(lambda: "The sender is not executor custom" in caplog.text)
             await register(executor)
 
     asyncio.run(asyncio.wait_for(scenario(), 30))

@@ -17,6 +17,7 @@ import pytest
 
 from mesosctl.runtime.protocol.tasks import TaskState
 from tests.unit.marathon_api import Answer, Api, api_test, serving
+from tests.waiting import eventually_async
 
 RUNS = {"id": "/g/runs", "cmd": "sleep 1", "cpus": 0.1, "labels": {"Tier": "front"}}
 WAITS = {"id": "/waits", "cmd": "Sleep 2", "cpus": 1000}
@@ -356,8 +357,7 @@ async def test_log_levels(api: Api) -> None:
     change = {"logger": name, "level": "debug", "durationSeconds": 0}
     changed = await api("POST", "/logging", change)
     assert changed.json == change
-    while logger.level:
-        await asyncio.sleep(0.01)
+    await eventually_async(lambda: not logger.level)
     assert (await api("POST", "/logging", {"logger": name, "level": "warn"})).json == {"logger": name, "level": "warn"}
     assert (await api("GET", "/logging")).json[name] == "WARN"
     logger.setLevel(logging.NOTSET)

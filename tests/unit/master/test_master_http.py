@@ -23,6 +23,7 @@ from mesosctl.runtime.resources import Resources
 from tests.unit.master.web import Running, body_of, run
 from tests.unit.master_cluster import FRAMEWORK, INFO, MASTER, RESOURCES
 from tests.unit.mesos_golden import Exchange, exchanges
+from tests.waiting import eventually_async
 
 RECORDED_STREAM = "0d3724ce-0cb3-49d0-ad2f-ae76e5d376d0"
 Errors = [each for each in exchanges() if each.name.startswith("scheduler-errors/")]
@@ -237,8 +238,7 @@ def test_an_agent_over_http() -> None:
             (agent,) = running.server.master.state.agents.values()
             agent.ponged = False
             said.put_nowait(agent_protocol.Pong())
-            while not agent.ponged:
-                await asyncio.sleep(0.01)
+            await eventually_async(lambda: agent.ponged)
             said.put_nowait(agent_protocol.Register(info, "1.11.0"))  # once is enough
             while await answer.content.readany():
                 pass

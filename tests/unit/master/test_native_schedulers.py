@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import json
 import re
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -33,6 +32,7 @@ from tests.unit.master_cluster import AGENT, FRAMEWORK, RESOURCES
 from tests.unit.master_cluster import running as task_of
 from tests.unit.native_driver import NativeDriver, Recorded, native_driver, recorded
 from tests.unit.servers.access import write
+from tests.waiting import eventually_async
 
 AGENT_STREAM = "agent"
 
@@ -54,12 +54,6 @@ def told_agents(running: Running) -> list[agent_protocol.ToAgent]:
 
     state.emit = listen
     return found
-
-
-async def until(condition: Callable[[], object]) -> None:
-    async with asyncio.timeout(20):
-        while not condition():
-            await asyncio.sleep(0.01)
 
 
 def update(running: Running, framework_id: FrameworkID, status: TaskStatus) -> None:
@@ -112,10 +106,10 @@ async def replay(running: Running, session: list[Recorded], end: TaskState) -> N
                 continue
             wanted = expected(each)
             if isinstance(wanted, messages.StatusUpdateMessage):
-                await until(lambda: state.frameworks[greeting.framework_id.value].tasks)
+                await eventually_async(lambda: state.frameworks[greeting.framework_id.value].tasks)
                 update(running, greeting.framework_id, wanted.update.status)
             assert without_agents(await driver.take(type(wanted))) == without_agents(wanted)
-        await until(lambda: not state.frameworks)
+        await eventually_async(lambda: not state.frameworks)
         connection.close()
     (completed,) = state.completed.values()
     assert completed.completed[0].state is end
@@ -150,7 +144,7 @@ def test_the_recorded_login(monkeypatch: pytest.MonkeyPatch) -> None:
                     assert (await driver.next()).name.endswith(each.name)
                 else:
                     connection.write(re.sub(rb"@[\d.]+:\d+", b"@127.0.0.1:%d" % driver.pid.port, each.data))
-            await until(lambda: state.completed)
+            await eventually_async(lambda: state.completed)
             connection.close()
         (completed,) = state.completed.values()
         assert completed.info.principal == "fw"
@@ -248,7 +242,7 @@ def test_a_new_driver_takes_over_only_with_force(caplog: pytest.LogCaptureFixtur
             await new.offer()
             old.framework_id = framework_id
             old.call("REVIVE")
-            await until(lambda: "The sender is not the scheduler of framework" in caplog.text)
+            await eventually_async(lambda: "The sender is not the scheduler of framework" in caplog.text)
 
     run(scenario)
 
@@ -286,7 +280,7 @@ def test_offers_of_an_agent_that_will_be_maintained() -> None:
             assert (await driver.take(messages.RescindResourceOfferMessage)).offer_id == first.id
             assert (await driver.offer()).unavailability
             framework = running.server.master.state.frameworks[framework_id.value]
-            await until(lambda: framework.counters["events", Event.Type.INVERSE_OFFERS])
+            await eventually_async(lambda: framework.counters["events", Event.Type.INVERSE_OFFERS])
             driver.call("SUPPRESS")
             driver.subscribe()
             await driver.take(messages.FrameworkRegisteredMessage)
@@ -340,7 +334,7 @@ def test_a_driver_that_missed_a_restart_of_its_master() -> None:
         running.server.master.register_agent(AGENT_STREAM, "127.0.0.1", register)
         async with native_driver(port(running)) as driver, native_driver(port(running)) as idle:
             driver.framework_id = framework.id
-            await until(lambda: FRAMEWORK in state.frameworks)
+            await eventually_async(lambda: FRAMEWORK in state.frameworks)
             driver.call("REVIVE")
             await driver.take(messages.FrameworkRegisteredMessage)
             await driver.offer()
@@ -363,13 +357,13 @@ def test_the_end_of_the_link_disconnects_a_framework() -> None:
             framework_id = await driver.register(failover_timeout=60.0)
             for stream in list(running.server.schedulers.values()):
                 stream.close()
-            await until(lambda: not state.frameworks[framework_id.value].connected)
+            await eventually_async(lambda: not state.frameworks[framework_id.value].connected)
             driver.call("REVIVE")
             assert (await driver.take(messages.FrameworkErrorMessage)).message == "Framework disconnected"
         async with native_driver(port(running)) as driver:
             await driver.register(framework_id=framework_id, force=True, failover_timeout=60.0)
             assert state.frameworks[framework_id.value].connected
-        await until(lambda: not state.frameworks[framework_id.value].connected)
+        await eventually_async(lambda: not state.frameworks[framework_id.value].connected)
 
     run(scenario)
 
@@ -384,7 +378,7 @@ def test_the_last_words_of_a_driver_are_heard() -> None:
                 framework_id = await driver.register(failover_timeout=60.0)
                 for kind in ("SUPPRESS", "REVIVE", "TEARDOWN"):
                     driver.call(kind)
-            await until(lambda known=framework_id.value: known in state.completed)
+            await eventually_async(lambda known=framework_id.value: known in state.completed)
 
     run(scenario)
 
@@ -407,7 +401,7 @@ def test_updates_and_acknowledgements() -> None:
         async with native_driver(port(running)) as driver:
             framework_id = await driver.register()
             task = await launch(driver)
-            await until(lambda: any(isinstance(each, agent_protocol.RunTasks) for each in told))
+            await eventually_async(lambda: any(isinstance(each, agent_protocol.RunTasks) for each in told))
             status = TaskStatus(task.task_id, TaskState.TASK_RUNNING, agent_id=task.agent_id, uuid=b"u" * 16)
             update(running, framework_id, status)
             heard = await driver.take(messages.StatusUpdateMessage)
@@ -415,7 +409,7 @@ def test_updates_and_acknowledgements() -> None:
             assert task.agent_id
             acknowledge = Call.Acknowledge(agent_id=task.agent_id, task_id=task.task_id, uuid=b"u" * 16)
             driver.call("ACKNOWLEDGE", acknowledge=acknowledge)
-            await until(lambda: agent_protocol.Acknowledge(framework_id, task.task_id, b"u" * 16) in told)
+            await eventually_async(lambda: agent_protocol.Acknowledge(framework_id, task.task_id, b"u" * 16) in told)
             driver.call("RECONCILE", reconcile=Call.Reconcile())
             answer = await driver.take(messages.StatusUpdateMessage)
             assert (answer.update.status.state, answer.update.uuid, answer.pid) == (TaskState.TASK_RUNNING, b"", None)
@@ -437,7 +431,9 @@ def test_messages_between_framework_and_executor() -> None:
             driver.master.send(messages.FrameworkToExecutorMessage(agent_id, framework_id, executor_id, b"direct"))
             driver.call("MESSAGE", message=Call.Message(agent_id, executor_id, b"call"))
             wanted = [agent_protocol.SchedulerMessage(framework_id, executor_id, data) for data in (b"direct", b"call")]
-            await until(lambda: [each for each in told if isinstance(each, agent_protocol.SchedulerMessage)] == wanted)
+            await eventually_async(
+                lambda: [each for each in told if isinstance(each, agent_protocol.SchedulerMessage)] == wanted
+            )
             message = agent_protocol.ExecutorMessage(framework_id, executor_id, b"back")
             running.server.master.agent_message(AGENT_STREAM, message)
             heard = await driver.take(messages.ExecutorToFrameworkMessage)
@@ -472,13 +468,13 @@ def test_older_messages() -> None:
             new.master.send(messages.LaunchTasksMessage(framework_id, (task,), offer_ids=(offer.id,)))
             new.master.send(messages.ResourceRequestMessage(framework_id))
             new.master.send(messages.KillTaskMessage(framework_id, task.task_id))
-            await until(lambda: agent_protocol.KillTask(framework_id, task.task_id) in told)
+            await eventually_async(lambda: agent_protocol.KillTask(framework_id, task.task_id) in told)
             lost = TaskStatus(TaskID("unknown"), TaskState.TASK_RUNNING)
             new.master.send(messages.ReconcileTasksMessage(framework_id, (lost,)))
             answer = await new.take(messages.StatusUpdateMessage)
             assert answer.update.status.state is TaskState.TASK_LOST
             new.master.send(messages.UnregisterFrameworkMessage(framework_id))
-            await until(lambda: running.server.master.state.completed)
+            await eventually_async(lambda: running.server.master.state.completed)
 
     run(scenario)
 
@@ -492,9 +488,9 @@ def test_an_aborted_driver_gets_no_more_offers() -> None:
             framework_id = await driver.register()
             task = await launch(driver)
             framework = running.server.master.state.frameworks[framework_id.value]
-            await until(lambda: framework.tasks)
+            await eventually_async(lambda: framework.tasks)
             driver.master.send(messages.DeactivateFrameworkMessage(framework_id))
-            await until(lambda: not framework.active)
+            await eventually_async(lambda: not framework.active)
             assert (framework.connected, [*framework.tasks], [*framework.offers]) == (True, [task.task_id.value], [])
 
     run(scenario)
@@ -524,7 +520,7 @@ def test_an_update_of_the_framework() -> None:
             info = FrameworkInfo(user="root", name="changed", id=framework_id)
             driver.call("UPDATE_FRAMEWORK", update_framework=Call.UpdateFramework(info))
             framework = running.server.master.state.frameworks[framework_id.value]
-            await until(lambda: framework.info.name == "changed")
+            await eventually_async(lambda: framework.info.name == "changed")
             other = replace(info, user="other")
             driver.call("UPDATE_FRAMEWORK", update_framework=Call.UpdateFramework(other))
             assert "user" in (await driver.take(messages.FrameworkErrorMessage)).message
@@ -537,18 +533,18 @@ def test_refused_frameworks_leave_a_line_in_the_log(caplog: pytest.LogCaptureFix
         async with native_driver(port(running)) as driver:
             framework_id = await driver.register()
             driver.call("TEARDOWN")
-            await until(lambda: running.server.master.state.completed)
+            await eventually_async(lambda: running.server.master.state.completed)
             driver.subscribe(framework_id, force=True)
             assert (await driver.take(messages.FrameworkErrorMessage)).message == "Framework has been removed"
             assert f"Refusing framework {framework_id.value} (native): Framework has been removed" in caplog.text
             driver.server.close()
             driver.subscribe(name="unreachable")
-            await until(lambda: "Refusing framework 'unreachable'" in caplog.text)
+            await eventually_async(lambda: "Refusing framework 'unreachable'" in caplog.text)
             assert "Set LIBPROCESS_IP" in caplog.text
             driver.call("ACKNOWLEDGE_OPERATION_STATUS")
-            await until(lambda: "Ignoring mesos.scheduler.Call" in caplog.text)
+            await eventually_async(lambda: "Ignoring mesos.scheduler.Call" in caplog.text)
             driver.master.send(messages.LostSlaveMessage(AgentID("a")))
-            await until(lambda: "Ignoring mesos.internal.LostSlaveMessage" in caplog.text)
+            await eventually_async(lambda: "Ignoring mesos.internal.LostSlaveMessage" in caplog.text)
 
     run(scenario)
 
@@ -583,7 +579,7 @@ def test_what_is_not_a_message(lines: str, problem: str, caplog: pytest.LogCaptu
         assert b"HTTP/1.1 400 " in await reader.read()
         writer.close()
         assert problem in caplog.text
-        await until(lambda: "Ignoring mesos.internal.Good" in caplog.text)
+        await eventually_async(lambda: "Ignoring mesos.internal.Good" in caplog.text)
 
     run(scenario)
 
@@ -598,7 +594,7 @@ def test_a_message_in_pieces_and_two_at_once(caplog: pytest.LogCaptureFixture) -
             await asyncio.sleep(0)
         empty = link.request("master", "s@127.0.0.1:1", "mesos.internal.Empty", b"")
         writer.write(empty + one)
-        await until(lambda: caplog.text.count("Ignoring mesos.internal.One") == 2)
+        await eventually_async(lambda: caplog.text.count("Ignoring mesos.internal.One") == 2)
         assert caplog.text.count("Ignoring mesos.internal.Empty") == 1
         for _ in range(3):
             assert b"202 Accepted" in await reader.readuntil(b"\r\n\r\n")
@@ -617,7 +613,7 @@ def test_more_messages_than_are_read_at_once() -> None:
             for _ in range(1500):
                 driver.call("SUPPRESS")
                 driver.call("REVIVE")
-            await until(lambda: framework.counters["calls", Call.Type.REVIVE] == 1500)
+            await eventually_async(lambda: framework.counters["calls", Call.Type.REVIVE] == 1500)
             assert not framework.suppressed
 
     run(scenario)

@@ -12,6 +12,7 @@ import pytest
 from tests.unit.master.web import JSON, Running, ask, body_of, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK
 from tests.unit.mesos_golden import FOLDER
+from tests.waiting import eventually_async
 
 SESSION = (
     "operator-master/GET_QUOTA",
@@ -58,8 +59,7 @@ SESSION = (
 async def register(running: Running) -> None:
     """An agent that is admitted, after the registry holds it."""
     await running.register()
-    while AGENT not in running.server.master.state.agents:
-        await asyncio.sleep(0.01)
+    await eventually_async(lambda: AGENT in running.server.master.state.agents)
 
 
 def recorded(name: str) -> dict[str, Any]:

@@ -13,3 +13,9 @@ def files_with(pattern):
 
 def test_nothing_is_imported_from_a_test_module():
     assert not files_with(r"^\s*(from|import) tests\b.*\btest_")
+
+
+def test_no_test_has_its_own_loop_with_a_deadline():
+    """Use `tests.waiting`."""
+    own = files_with(r"^\s*(end|deadline) = time\.monotonic\(\) \+")
+    assert not {name for name in own if Path(name).name.startswith(("test_", "conftest"))}

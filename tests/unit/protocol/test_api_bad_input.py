@@ -22,6 +22,7 @@ from tests.unit.agent_bench import task as agent_task
 from tests.unit.master.web import Running, run
 from tests.unit.master_cluster import AGENT, FRAMEWORK, INFO
 from tests.unit.protocol.bodies import JSON, MEDIA, PROTOBUF, body, damaged, in_pieces
+from tests.waiting import eventually_async
 
 SCHEDULER_PATH = "/api/v1/scheduler"
 AGENT_ID, OFFER_ID = {"value": AGENT}, {"value": "no-such-offer"}
@@ -138,8 +139,7 @@ def test_calls_of_a_framework_that_is_away(kind: str, media: MediaType) -> None:
     async def scenario(running: Running) -> None:
         async with running.subscribed() as (stream_id, _):
             pass
-        while running.server.master.state.frameworks[FRAMEWORK].connected:
-            await asyncio.sleep(0.01)
+        await eventually_async(lambda: not running.server.master.state.frameworks[FRAMEWORK].connected)
         headers = {"Content-Type": media.value, STREAM_ID: stream_id}
         answer, said = await running.request("POST", SCHEDULER_PATH, headers, body(scheduler_call(kind), media))
         assert (answer.status, said) == (403, b"Framework is not subscribed")

@@ -27,6 +27,7 @@ from tests.unit.master.web import Running
 from tests.unit.master.web import run as with_master
 from tests.unit.mesos_golden import Exchange, exchanges
 from tests.unit.protocol.played_master import INFO, SUBSCRIBED, PlayedMaster, serving
+from tests.waiting import eventually_async
 
 OFFER = Offer(id=OfferID("o1"), framework_id=FrameworkID("f1"), agent_id=AgentID("a1"), hostname="h")
 OFFERS = Event(type=Event.Type.OFFERS, offers=Event.Offers((OFFER,)))
@@ -93,8 +94,7 @@ def test_a_scheduler_comes_back_with_its_id_and_drops_void_offers() -> None:
     async def scenario() -> None:
         master = PlayedMaster([SUBSCRIBED, OFFERS], [SUBSCRIBED, UPDATE])
         async with serving(master), Scheduler(master.address, INFO, acknowledge=False) as scheduler:
-            while len(master.subscriptions) < 2:
-                await asyncio.sleep(0.01)
+            await eventually_async(lambda: len(master.subscriptions) >= 2)
             first, lost, second, update = await take(scheduler, 4)
             assert first == second == SUBSCRIBED.subscribed
             assert isinstance(lost, Disconnected)
