@@ -78,8 +78,7 @@ def turns(
     for name, member in members.items():
         if member.obstacle:
             raise _refusal(name, rolling.left_alone(member.obstacle))
-    first, others = rolling.canary(members)
-    return [{"hosts": list(names), "wait": True} for names in [first, *rolling.batches(others)] if names]
+    return [{"hosts": list(names), "wait": True} for names in rolling.turns(members)]
 
 
 def _one_at_a_time(

@@ -30,6 +30,7 @@ class RollingMember:
     restarts: bool
     obstacle: str = ""
     """Why the restart would do harm, "" if it would not."""
+    ends_tasks: bool = False
 
 
 def deciding(resources: Sequence[Resource]) -> list[Resource]:
@@ -48,7 +49,8 @@ def member(dry_run: ResultReader) -> RollingMember:
         if isinstance(dry_run.resources[index], Obstacle) and result.status is Status.PENDING
     )
     mode = next((mode for mode in dry_run.members.values() if mode), "")
-    return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""))
+    ends_tasks = restarts and any(isinstance(item, Service) and item.ends_tasks for item in dry_run.resources)
+    return RollingMember(mode=mode, restarts=restarts, obstacle=next(obstacles, ""), ends_tasks=ends_tasks)
 
 
 def order(members: Mapping[str, RollingMember], needed: int) -> tuple[list[str], list[str]]:
@@ -74,6 +76,13 @@ def batches(names: Sequence[str]) -> list[Sequence[str]]:
     return [names[start : start + size] for start in range(0, len(names), size)]
 
 
+def turns(members: Mapping[str, RollingMember]) -> list[Sequence[str]]:
+    """All hosts in the groups that go together: the canary's, then the batches. One that ends tasks goes alone."""
+    first, others = canary({name: item for name, item in members.items() if not item.ends_tasks})
+    alone = [[name] for name, item in members.items() if item.ends_tasks]
+    return [turn for turn in (first, *batches(others), *alone) if turn]
+
+
 def left_alone(obstacle: str) -> HostFailure:
     """Why a host is not restarted, although its configuration has changed."""
     return HostFailure(
@@ -90,6 +99,15 @@ def held_back(failed: str) -> HostFailure:
         message=f"not restarted: {failed} did not start with the new configuration; this host keeps the old one",
         fix=f"fix the error in the log of {failed}, and run this again. Until then, do not restart anything here by "
         "hand: the new files are in place",
+    )
+
+
+def tasks_spared(failed: str) -> HostFailure:
+    """Why no other host's tasks are ended after a failure."""
+    return HostFailure(
+        cause="held-back",
+        message=f"not restarted, because {failed} failed; this host keeps its tasks and the old configuration",
+        fix=f"fix the failure of {failed}, and run this again",
     )
 
 

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
-from contextlib import AbstractContextManager, nullcontext, suppress
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
 from types import TracebackType
 
@@ -47,6 +47,9 @@ from mesosctl.transport import Connection, Transport, TransportError
 
 FACTS_STAGE = "facts"
 UNLOCK_TIMEOUT = 60.0
+
+AppWatch = Callable[["Run", Host, Callable[[], None]], HostFailure | None]
+"""Calls a restart that ends tasks of a host, and waits for their apps. Returns what went wrong with those."""
 
 
 @frozen(kw_only=True)
@@ -86,6 +89,7 @@ class Run:
         self.mask = Mask(cluster)
         self.report = Report(run_id=lock.on_host.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
+        self.watch_apps: AppWatch | None = None
         self._listener = listener or Silent()
         self._connections: dict[str, Connection] = {}
         self._dirty: dict[str, frozenset[str]] = {}
@@ -296,6 +300,14 @@ class Run:
         """Drop a host from the run."""
         self.report.hosts[host.name].failure = failure
         self._tell(lambda: self._listener.host_finished(host.name, stage, failure))
+
+    @contextmanager
+    def waiting(self, host: Host, what: str) -> Iterator[None]:
+        """Show what the run waits for on behalf of a host."""
+        stage = self.report.hosts[host.name].stages[-1].stage
+        self._tell(lambda: self._listener.resource_started(host.name, stage, f"waiting for {what}"))
+        yield
+        self._tell(lambda: self._listener.host_finished(host.name, stage, None))
 
     def at(self, host: Host, stage: str) -> StageResult:
         """The report of the stage that a host has reached."""

@@ -81,16 +81,27 @@ class StageRun:
         for host in self.run.alive:
             if host.name in members and members[host.name].obstacle:
                 self.run.fail(host, self.name, rolling.left_alone(members.pop(host.name).obstacle))
-        first, others = rolling.canary(members)
         failed = ""
-        for batch in [first, *rolling.batches(others)]:
+        for batch in rolling.turns(members):
             turn = [host for host in self.run.alive if host.name in batch]
-            if not failed:
-                self._at_once(turn)
-                failed = self._did_not_come_back(batch, members)
+            ends_tasks = members[batch[0]].ends_tasks
+            if failed:
+                failure = rolling.tasks_spared(failed) if ends_tasks else rolling.held_back(failed)
+                for host in turn:
+                    self.run.fail(host, self.name, failure)
                 continue
-            for host in turn:
-                self.run.fail(host, self.name, rolling.held_back(failed))
+            if ends_tasks:
+                self._with_apps(turn[0])
+            else:
+                self._at_once(turn)
+            failed = self._did_not_come_back(batch, members)
+
+    def _with_apps(self, host: Host) -> None:
+        """Take a host through a restart that ends tasks. It fails if their apps do not recover."""
+        if not self.run.watch_apps:
+            self._at_once([host])
+        elif failure := self.run.watch_apps(self.run, host, lambda: self._at_once([host])):
+            self.run.fail(host, self.name, failure)
 
     def _in_turn(self, hosts: Sequence[Host], role: Role, *, quorum: bool) -> None:
         members = self._dry_run(hosts)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from mesosctl.engine.limit import Limit
 from mesosctl.engine.lock import ClusterLock
-from mesosctl.engine.run import Options, Run
+from mesosctl.engine.run import AppWatch, Options, Run
 from mesosctl.engine.step import Step
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
@@ -65,6 +65,8 @@ class Ledger:
     """Everything that was written."""
     declared: Cluster | None = None
     """The cluster of the inventory, if the operation has edited that."""
+    watch_apps: AppWatch | None = None
+    """None if the operation has no apps to look after."""
     sources: dict[Path, BundleSource] = field(default_factory=dict)
 
     @property
@@ -285,6 +287,7 @@ class Context:
                 run.follow(survey)
             if writes:
                 ledger.reports.append(run.report)
+                run.watch_apps = ledger.watch_apps
             try:
                 with run:
                     yield run

@@ -239,6 +239,8 @@ class Service(Resource):
     only_if_installed: bool = False
     """The service belongs to something else, and only reads changed files: it is restarted if it runs, and never
     started, enabled, stopped or disabled."""
+    ends_tasks: bool = False
+    """Its restart ends tasks, so it takes one host at a time, and waits for the apps in between."""
     start: bool = True
     """False: one that does not run is left so; it is enabled, and restarted where it runs. If it was not ready before
     such a restart, it need not be after it, unless `needs` says that it could be: it must stay up."""

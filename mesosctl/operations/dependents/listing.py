@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from mesosctl.engine.probe import ask_one
+from mesosctl.engine.run import Run
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
@@ -72,14 +73,19 @@ def ask(context: Context, hosts: Sequence[Host], *, with_jobs: bool = False) -> 
     if not hosts:
         return None
     with context.on(*hosts).run() as run:
-        for host in hosts:
-            program = _program(context.cluster, host, with_jobs=with_jobs)
-            try:
-                answer = ask_one(run, host, program, PrintedValues, timeout=_TIMEOUT)
-            except TransportError:
-                continue
-            if listing := _read(answer):
-                return listing
+        return ask_in(run, hosts, with_jobs=with_jobs)
+
+
+def ask_in(run: Run, hosts: Sequence[Host], *, with_jobs: bool = False) -> Listing | None:
+    """Like `ask`, over the connections of a run that is under way."""
+    for host in hosts:
+        program = _program(run.cluster, host, with_jobs=with_jobs)
+        try:
+            answer = ask_one(run, host, program, PrintedValues, timeout=_TIMEOUT)
+        except TransportError:
+            continue
+        if listing := _read(answer):
+            return listing
     return None
 
 

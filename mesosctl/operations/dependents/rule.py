@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 
+from mesosctl.engine.run import Run
+from mesosctl.model import Host
+from mesosctl.model.report import HostFailure
 from mesosctl.operations.base import Impact
 from mesosctl.operations.context import Context
 from mesosctl.operations.dependents import before, listing
@@ -51,6 +54,8 @@ class Dependents:
             self._ask(with_jobs=False)
         if self._listing is None and listing.has_run(self.context):
             self.context.events.warn("note: Marathon does not answer, so its apps will not be checked afterwards")
+        if self._listing and self._listing.apps:
+            self.context.ledger.watch_apps = self._watch_restart
 
     def await_working(self) -> None:
         """Raises MesosctlError if an app has stopped working that the plan did not name."""
@@ -63,6 +68,12 @@ class Dependents:
         if declared := context.ledger.declared:
             context = context.with_cluster(declared)
         after.await_working(context, expected, without={*self.lost, *self.impact.leaving})
+
+    def _watch_restart(self, run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
+        from mesosctl.operations.dependents import docker_tasks  # imports Marathon's model
+
+        marathons = listing.marathon_hosts(self.context, without=self.lost)
+        return docker_tasks.restart_and_wait(marathons, run, host, restart)
 
     def _ask(self, *, with_jobs: bool) -> None:
         self._listing = listing.as_surveyed(self.context, without=self.lost, with_jobs=with_jobs)

@@ -93,6 +93,12 @@ IDS = (
     ),
     declare(
         IdKind.CAUSE,
+        "stray-container",
+        meaning="A Docker container of Apache Mesos or Clusterd has outlived its task.",
+        advice="Stop it.",
+    ),
+    declare(
+        IdKind.CAUSE,
         "launch-failed",
         "log-unreadable",
         "port-blocked",

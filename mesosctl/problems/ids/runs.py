@@ -34,6 +34,7 @@ IDS = (
         meaning="A service was not restarted, because that would have cost the quorum or was otherwise unsafe. Its new "
         "files take effect at the next restart.",
     ),
+    declare(IdKind.FAILURE, "apps-not-ready", meaning="Apps did not, or would not, recover from a restart of Docker."),
     declare(
         IdKind.FAILURE,
         "held-back",

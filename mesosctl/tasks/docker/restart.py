@@ -2,38 +2,35 @@
 
 Docker keeps its containers during a restart if `live-restore` is on, a setting of daemon.json that a running daemon can
 reload (docs.docker.com, "Live restore"). It is turned on only for the restart, because the file belongs to the
-operator. `restart.sh` has the commands.
+operator. `restart.sh` has the commands, and `tasks_restart.sh` those for tasks that fail nevertheless.
 """
 
 from __future__ import annotations
 
-import functools
-import importlib.resources
-import re
-
 from mesosctl.facts import Facts
 from mesosctl.facts.docker import DockerFacts
 from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
-from mesosctl.tasks.docker import daemon_json
+from mesosctl.tasks.docker import containers, daemon_json
+from mesosctl.tasks.mesos.service import AGENT, work_dir
 from mesosctl.templates.filters import sh
 
-TASKS_RESTART = (
-    "Docker tasks, which fail and are replaced when Docker restarts; their old containers may keep running "
-    "next to the new ones (docs/apache-mesos.md#restarts-of-docker)"
-)
+TASKS_RESTART = "restart of this agent's Docker tasks along with Docker, one agent at a time"
+TASKS_RELEASED = "old containers of tasks stopped, and the agent running again"
 
 
 def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     """The restart, if the host needs one, with its preparation and clean-up.
 
-    `fails_tasks`: the host's executors watch an attached `docker run`, which ends with the daemon despite live-restore.
+    `fails_tasks`: see `containers.fail_with_engine`.
     """
     engine = facts.docker_engine
     client = engine.client or "docker"
+    agent_dir = "".join(work_dir(facts.mesos.agent)) if fails_tasks else ""  # a new agent has none, and no tasks
     service = Service(
         name=engine.service,
         manager=facts.init,
         only_if_installed=True,
+        ends_tasks=bool(agent_dir) and engine.running,
         start=False,
         ready=f"{sh(client)} version >/dev/null",
     )
@@ -41,28 +38,37 @@ def resources(facts: Facts, *, fails_tasks: bool = False) -> list[Resource]:
     settled = AroundRestart(
         name="containers after the restart of Docker", check=f'{head}[ ! -e "$R" ]', apply=f"{head}settle"
     )
+    restart = _with_tasks(service, facts, head + containers.functions(agent_dir)) if agent_dir else [service]
     if not engine.running:
-        return [service, settled] if engine.restarting else [service]
+        return [*restart, settled] if engine.restarting else [service]
     answers = Obstacle(
         name="Docker is not responding, and its containers would be stopped",
         check=f"{head}! due || answers",
         apply="echo 'see its log'; false",
     )
-    return [answers, *_before(engine, head, fails_tasks), service, settled]
+    kept = "containers other than tasks" if agent_dir else "containers"
+    return [answers, *_before(engine, head, kept=kept), *restart, settled]
 
 
-def _before(engine: DockerFacts, head: str, fails_tasks: bool) -> list[Resource]:
+def _with_tasks(service: Service, facts: Facts, head: str) -> list[Resource]:
+    """The restart between the steps that replace the agent's Docker tasks."""
+    is_ours = AGENT in facts.mesos.installed and AGENT not in facts.mesos.strangers
+    head += f"manager={facts.init} agent={AGENT if is_ours else ''}\n{containers.script('tasks_restart.sh')}"
+    return [
+        AroundRestart(name=TASKS_RESTART, check=f"{head}! due || tasks_held", apply=f"{head}hold_tasks"),
+        service,
+        AroundRestart(name=TASKS_RELEASED, check=f'{head}[ ! -e "$T" ]', apply=f"{head}release_tasks"),
+    ]
+
+
+def _before(engine: DockerFacts, head: str, *, kept: str) -> list[Resource]:
     if broken := daemon_json.mistake(engine.settings):
         name = f"{engine.config} is not valid ({broken}), and Docker would not start again"
         return [Obstacle(name=name, check=f"{head}! due", apply="echo 'repair that file first'; false")]
     reason = why_containers_end(engine)
-    if not reason and fails_tasks:
-        # Live-restore still protects the containers that are not tasks. A plan shows this even if it is already on.
-        check = f"{head}! due || {{ live_restore true && prepared; }}"
-        return [AroundRestart(name=TASKS_RESTART, check=check, apply=f"{head}keep_containers")]
     if not reason:
         keep = AroundRestart(
-            name="live-restore while Docker restarts, so that containers keep running",
+            name=f"live-restore while Docker restarts, so that {kept} keep running",
             check=f'{head}! due || {{ live_restore true && {{ [ "$w" = 0 ] || prepared; }}; }}',
             apply=f"{head}keep_containers",
         )
@@ -84,8 +90,6 @@ def why_containers_end(engine: DockerFacts) -> str:
     return ""
 
 
-@functools.cache
 def functions() -> str:
     """The text of restart.sh."""
-    text = importlib.resources.files(__package__).joinpath("restart.sh").read_text()
-    return "".join(line for line in text.splitlines(keepends=True) if not re.match(r"\s*#|\s*$", line))
+    return containers.script("restart.sh")

@@ -15,6 +15,7 @@ from mesosctl.support.frozen import frozen
 from mesosctl.support.text import printable
 from mesosctl.tasks import runtime_programs, set_aside
 from mesosctl.tasks.component import Component, Entries, Folders
+from mesosctl.tasks.docker import containers
 from mesosctl.tasks.local_http import packed
 from mesosctl.tasks.mesos import service
 from mesosctl.tasks.mesos.configuration import AGENT_ENTRIES, LOG_ENTRIES, agent_flags
@@ -25,6 +26,7 @@ TITLE = "Agents"
 NOT_MOUNTED = "disk-not-mounted"
 TOO_SMALL = "agent-too-small"
 DOCKER_STOPPED = "docker-stopped"
+STRAY_CONTAINER = "stray-container"
 
 # A running unit has the second link, so systemd is rarely asked. An active socket starts the engine on demand.
 _ASK_DOCKER = """\
@@ -45,6 +47,8 @@ class AgentState:
     """Its MOUNT disks at which no file system is mounted."""
     docker_stopped: bool = False
     """It accepts containers, and the engine that mesosctl has enabled is not running."""
+    stray_containers: tuple[str, ...] = ()
+    """Its Docker containers that keep running although their tasks have ended."""
 
     @property
     def state(self) -> RoleState:
@@ -78,6 +82,8 @@ def _ask(cluster: Cluster, host: Host) -> str:
         question += f'tell agent_set_aside "$({packed(service.agent_set_aside(cluster, host))})"\n'
     if cluster.docker.source != "none" and "docker" in cluster.agent(host).containerizers:
         question += _ASK_DOCKER
+    if containers.fail_with_engine(cluster, host):
+        question += f'for _name in $({containers.strays(cluster, host)}); do tell stray_container "$_name"; done\n'
     for disk in cluster.agent(host).disks:
         if disk.type is DiskType.MOUNT:
             question += f"mountpoint -q {sh(disk.path)} || tell agent_unmounted {sh(disk.path)}\n"
@@ -90,6 +96,7 @@ def _read(answer: PrintedValues) -> AgentState:
         set_aside=set_aside.read(answer.first("agent_set_aside")),
         unmounted=tuple(answer.all("agent_unmounted")),
         docker_stopped=answer.first("docker_stopped") == "yes",
+        stray_containers=tuple(answer.all("stray_container")),
     )
 
 
@@ -100,6 +107,10 @@ def _problems(state: AgentState) -> Iterator[Problem]:
     if state.docker_stopped:
         message = "Docker is not running, so no app with an image starts here"
         yield Problem(DOCKER_STOPPED, (), message, "`mesosctl bootstrap` starts it")
+    if names := " ".join(state.stray_containers):
+        message = f"still running without a task, and holding ports and volumes: {names}"
+        fix = f"run `docker stop {names}` on that host"
+        yield Problem(STRAY_CONTAINER, (), message, fix, title="a container of Mesos has no task")
     for item in state.set_aside:
         if item.kind == RESOURCE:
             fix = "enlarge the machine again, move its tasks with `mesosctl drain HOST`, or give its apps less"

@@ -13,11 +13,11 @@ from urllib.parse import urlsplit
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Block, Command, Directory, File, FileReverted, Resource
 from mesosctl.support.text import bracketed
 from mesosctl.tasks import no_proxy, socat
 from mesosctl.tasks.common import NoInput, User, user_of
+from mesosctl.tasks.docker import containers
 from mesosctl.tasks.docker import restart as docker_restart
 from mesosctl.tasks.proxy import agent, ca
 from mesosctl.tasks.proxy import maven as maven_settings
@@ -264,8 +264,7 @@ def _docker(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     content = _docker_environment(cluster, facts.init != "systemd") if on else ""
     blocks = [Block(path=path, name="proxy", content=content, mode="0600", notify=readers) for path in files]
     # A running Docker must restart for a change of the proxy, also when the proxy is removed.
-    has_docker_tasks = host.has(Role.AGENT) and "docker" in cluster.agent(host).containerizers
-    fails_tasks = has_docker_tasks and not cluster.can(Capability.DOCKER_RESTART)
+    fails_tasks = containers.fail_with_engine(cluster, host)
     restart = docker_restart.resources(facts, fails_tasks=fails_tasks) if host.has(Role.AGENT) or engine.running else []
     return [drop_in, *blocks, *restart]
 

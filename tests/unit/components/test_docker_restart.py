@@ -12,7 +12,7 @@ import pytest
 
 from mesosctl.facts import assumed
 from mesosctl.facts.docker import DockerFacts
-from mesosctl.resources.types import AroundRestart, Obstacle, Resource, Service
+from mesosctl.resources.types import Obstacle, Resource, Service
 from mesosctl.tasks.docker import restart as docker_restart
 
 ENGINE = DockerFacts(
@@ -201,15 +201,3 @@ def test_when_a_restart_is_due(host: Host, dirty: str, due: bool) -> None:
     if dirty:
         (host.folder / "state/dirty" / dirty).touch()
         assert (host.run("due").returncode == 0) is due
-
-
-@pytest.mark.parametrize("live_restore", ["true", "false"])
-def test_tasks_that_fail_are_announced_whenever_a_restart_is_due(host: Host, live_restore: str) -> None:
-    notice = docker_restart.resources(replace(assumed("debian"), docker_engine=ENGINE), fails_tasks=True)[1]
-    assert isinstance(notice, AroundRestart)
-    assert notice.name == docker_restart.TASKS_RESTART
-    check, apply = notice.check.splitlines()[-1], notice.apply.splitlines()[-1]
-    (host.folder / "live").write_text(live_restore)
-    assert host.run(check).returncode == 0
-    assert host.run(f"dirty=docker; {check}").returncode == 1
-    assert host.run(f"dirty=docker; {apply}; {check}").returncode == 0

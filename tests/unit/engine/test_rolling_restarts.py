@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import Any, cast
 
 import pytest
 
 from mesosctl.engine.rolling import batches
-from mesosctl.engine.run import Run
+from mesosctl.engine.run import AppWatch, Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.report import Action, HostFailure, HostReport, Report, Result, StageResult, Status
@@ -34,6 +35,7 @@ class Played:
         self.report = Report(run_id="r", cluster="c", action="a")
         self.report.hosts = {host.name: HostReport(host=host.name) for host in members}
         self.turns: list[tuple[list[str], list[str]]] = []
+        self.watch_apps: AppWatch | None = None
         self._broken, self._ill, self._idle = broken, ill, idle
 
     @property
@@ -115,6 +117,18 @@ def test_a_host_that_a_restart_would_harm_is_skipped() -> None:
     run = Played(3, ill=["a0"])
     assert run.take([FILE, READY, DOCKER]) == [["a1"], ["a2"]]
     assert run.failures == {"a0": "restart-unsafe"}
+
+
+def test_a_restart_that_ends_tasks_takes_one_host_at_a_time_until_apps_fail() -> None:
+    def watch(run: Run, host: Host, restart: Callable[[], None]) -> HostFailure | None:
+        restart()
+        return HostFailure(cause="apps-not-ready", message="", fix="") if host.name == "a28" else None
+
+    run = Played(30, idle=["a0", "a1"])
+    run.watch_apps = watch
+    turns = run.take([FILE, replace(DOCKER, ends_tasks=True)])
+    assert turns == [["a0", "a1"], *([f"a{n}"] for n in range(2, 29))]
+    assert run.failures == {"a28": "apps-not-ready", "a29": "held-back"}
 
 
 def test_agents_follow_the_first_in_batches() -> None:

@@ -17,6 +17,8 @@ from mesosctl.shared.marathon_model import Pod, RunSpec, config_version
 STABLE_SECONDS = 600.0
 """A crash after such a long run begins a new series."""
 _SETTLE_SECONDS = 10.0
+_DOCKER_FAILED = 125
+"""The status of `docker run`, and so of a task of Apache Mesos, when the engine restarts."""
 _MOST_CHARACTERS = 300
 _EXIT_STATUS = re.compile(r"exited with status (\d+)")
 """A status update has no field for it. These are the words of the executors of Mesos, and of ours."""
@@ -93,7 +95,9 @@ class Crashes:
             return None
         if series.kind is CrashKind.UNHEALTHY and healthy:
             return None
-        settled = min(2 * series.lasted + _SETTLE_SECONDS, STABLE_SECONDS)
+        # The time between two restarts of Docker says nothing about how long the app can run.
+        lasted = 0.0 if series.exit_status == _DOCKER_FAILED else series.lasted
+        settled = min(2 * lasted + _SETTLE_SECONDS, STABLE_SECONDS)
         return series if self._instances.age(instance.task) < settled else None
 
 

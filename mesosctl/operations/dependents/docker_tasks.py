@@ -1,0 +1,74 @@
+"""Between two restarts of Docker that end tasks: the apps of one agent have recovered before the next is touched."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+
+from mesosctl.clients import workloads
+from mesosctl.clients.answers import ShownSpec, decoded
+from mesosctl.clients.workloads import Workload
+from mesosctl.engine.run import Run
+from mesosctl.model import Host
+from mesosctl.model.report import HostFailure
+from mesosctl.operations.dependents import after, listing
+from mesosctl.operations.dependents.listing import Listing
+from mesosctl.shared.marathon_model.answers.status import AppAnswer
+from mesosctl.support.polling import wait_until
+from mesosctl.support.text import some
+
+
+def restart_and_wait(
+    marathons: Sequence[Host], run: Run, host: Host, restart: Callable[[], None]
+) -> HostFailure | None:
+    """Call `restart`, and wait until the host's Docker apps have as many ready instances as before."""
+    listed = wait_until(
+        lambda: listing.ask_in(run, marathons), timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS
+    )
+    if not listed:
+        return _failure("Docker was not restarted: Marathon does not answer, and would not replace its tasks")
+    agent = run.facts[host.name].mesos.agent
+    hostnames = {host.name, host.address, agent.flags.get("hostname") if agent else None}
+    before = _docker_apps(listed)
+    ended = {
+        replica.id
+        for app in before.values()
+        for replica in app.replicas
+        if replica.ready and replica.hostname in hostnames
+    }
+    restart()
+    if not (ended and run.is_alive(host.name)):
+        return None
+    behind = _behind(before, before, ended)
+
+    def have_recovered() -> bool:
+        if current := listing.ask_in(run, marathons):
+            behind[:] = _behind(before, _docker_apps(current), ended)
+        return not behind
+
+    with run.waiting(host, f"new tasks of {some(behind, 'apps')}"):
+        if wait_until(have_recovered, timeout=after.SETTLE_SECONDS, interval=after.POLL_SECONDS):
+            return None
+    return _failure(
+        f"{some(behind, 'apps')} did not recover within {after.SETTLE_SECONDS:g} s of the restart of Docker"
+    )
+
+
+def _docker_apps(listed: Listing) -> dict[str, Workload]:
+    apps = (app for app in listed.apps if (app.get("container") or {}).get("type") == "DOCKER")
+    return {app["id"]: workloads.of(ShownSpec(decoded(app, AppAnswer, "Marathon"), app)) for app in apps}
+
+
+def _behind(before: Mapping[str, Workload], now: Mapping[str, Workload], ended: Collection[str]) -> list[str]:
+    """The apps that have yet to replace their `ended` tasks, which Marathon lists as running until it is told."""
+    behind = []
+    for id, app in before.items():
+        if id in now and any(replica.id in ended for replica in app.replicas):
+            ready = sum(replica.ready and replica.id not in ended for replica in now[id].replicas)
+            if ready < min(app.ready, now[id].instances):
+                behind.append(id)
+    return sorted(behind)
+
+
+def _failure(message: str) -> HostFailure:
+    fix = "`mesosctl doctor` names the cause. Fix it before you run this again, which continues with the other agents"
+    return HostFailure(cause="apps-not-ready", message=message, fix=fix)
