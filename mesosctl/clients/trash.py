@@ -46,8 +46,6 @@ class StoredVolume(Volume):
     claim: str = ""
     """Of an entry: the next volume on its disk whose id begins like this starts with its data."""
     empty: bool = False
-    used_by: tuple[str, ...] = ()
-    """The executors that hold it."""
 
     @property
     def is_over_size(self) -> bool:

@@ -199,7 +199,7 @@ for _program in mesos-master mesos-agent; do
 		for _path in "$_dir"/volumes/roles/*/*; do
 			[ ! -d "$_path" ] || note mesos_volume "$_path"
 		done
-		for _path in "$_dir"/volumes/trash/*; do
+		for _path in "$_dir"/volumes/trash/* "$_dir"/volumes/previous/*/*; do
 			[ ! -d "$_path" ] || note mesos_trashed "$_path"
 		done
 	fi

@@ -133,8 +133,6 @@ class Capability(Enum):
     INGRESS = auto()
     NAMES = auto()
     TRASH = auto()
-    FILL_VOLUMES = auto()
-    """Agents receive data for a volume, which imports, moves and restores need."""
     FORWARD_TO_AGENTS = auto()
     """Masters pass requests on to agents, so that Marathon need not reach them for logs."""
     DOCKER_EXEC = auto()

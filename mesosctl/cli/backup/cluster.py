@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -34,16 +34,16 @@ from mesosctl.cli.output.orphaned_workloads import loss_lines, note_losses
 from mesosctl.cli.output.tasks_and_volumes import byte_size
 from mesosctl.cli.output.transfer import meter
 from mesosctl.errors import ExitCode, MesosctlError, RefusedError, UsageError
-from mesosctl.model.distribution import Capability
-from mesosctl.support.text import plural, some
+from mesosctl.support.text import plural, printable, some
 
 if TYPE_CHECKING:
     from mesosctl.cli.session import Session
     from mesosctl.operations.backup.contents import Contents, Data, SavedVolume
     from mesosctl.operations.backup.volumes import BackupPlan
+    from mesosctl.operations.recovery.outgrowing import Arrival
     from mesosctl.operations.recovery.restore import RestorePlan
 
-LOSSES = ("lost-apps", "lost-settings", "lost-volumes")
+LOSSES = ("lost-apps", "lost-settings", "lost-volumes", "lost-features", "gained-rights")
 """The ids that `restore --accept` takes."""
 AFTER_BACKUP = "Next: keep a copy on another machine, and store the passphrase separately"
 
@@ -96,7 +96,7 @@ def backup(
         raise MesosctlError(f"cannot be read: {error.strerror}", where=error.filename) from None
     held = [*_held(data), *control_machine.summary(archive, inventory, loaded)]
     if not selection:
-        held += _omissions(archive, can_fill=session.cluster.can(Capability.FILL_VOLUMES))
+        held += _omissions(archive)
         return save(file, archive, held, passphrase=passphrase, dry_run=dry_run, yes=yes, after=AFTER_BACKUP)
 
     def show_plan(plan: BackupPlan) -> None:
@@ -145,17 +145,18 @@ def _volumes_to_save(plan: BackupPlan) -> Iterator[str]:
     for volume in plan.contents.volumes:
         warning = ", read while its task runs, so it may be inconsistent" if volume.is_live else ""
         yield f"{_described(volume)} on {volume.host}{warning}"
-    yield from _omissions(plan.contents, can_fill=True)
+    yield from _omissions(plan.contents)
     for unowned in plan.unowned:
         yield f"not the volume {unowned.id} on {unowned.host}, which no app has: use mesosctl volume export"
     if plan.interrupted:
         yield f"{some(plan.interrupted, 'in all')}: each instance will be stopped while its volumes are read"
 
 
-def _omissions(archive: Contents, *, can_fill: bool) -> Iterator[str]:
+def _omissions(archive: Contents) -> Iterator[str]:
+    from mesosctl.operations.backup import trees
     from mesosctl.operations.backup.instances import omitted
 
-    if not can_fill:
+    if archive.data and trees.REGISTRY not in archive.data.marathon and trees.apps(archive.data):
         yield "not the data in persistent volumes: use mesosctl volume export"
     elif apps := sorted({volume.app for volume in omitted(archive)}):
         yield click.style(f"not the volumes of {', '.join(apps)}: add --volumes to include them", fg="yellow")
@@ -173,14 +174,15 @@ def _described(volume: SavedVolume) -> str:
     "--accept",
     type=click.Choice(LOSSES),
     multiple=True,
-    help="Replace apps, secrets or settings of the masters, or release volumes, that the backup does not have.",
+    help="Replace apps, secrets or settings of the masters, or release volumes, that the backup does not have; "
+    "or accept what differs on another Mesos.",
 )
 @click.option(
     "--replace-volume",
     "replaced",
     multiple=True,
     metavar="APP",
-    help="Fill the volumes of an app, pod or group even if they still exist; their contents go to the trash.",
+    help="Fill the volumes of an app, pod or group even if they still exist; their contents are set aside.",
 )
 @file_options
 @run_options_without("limit", "output")
@@ -203,11 +205,14 @@ def restore(
 
     Volumes in the backup that no agent has are filled before their apps start. Those that still exist keep their data.
 
+    A backup of the bundled runtime also fits an empty cluster of Apache Mesos or Clusterd. Schedules arrive disabled.
+
     To restore the keys and the inventory, use `mesosctl state import FILE`.
     """
     from mesosctl.cli.session import Session
-    from mesosctl.operations.backup import instances, sealed, secret_keys, trees
+    from mesosctl.operations.backup import control_machine, instances, sealed, secret_keys, trees
     from mesosctl.operations.backup.volumes import SavedData
+    from mesosctl.operations.recovery.outgrowing import OldLogins
     from mesosctl.operations.recovery.restore import Restore, RestoreRefusal
 
     archive, secret = opened(file, passphrase)
@@ -227,14 +232,18 @@ def restore(
         if plan.only_fills:
             lines = [*_volume_fates(plan.filled, plan, replaced)]
         else:
-            lines = [*_held(data), *_volume_fates(archive.volumes, plan, replaced), *_plan(data, plan)]
+            restored = plan.arrival.data if plan.arrival else data
+            lines = [*_held(restored), *_volume_fates(archive.volumes, plan, replaced), *_plan(restored, plan)]
         show(f"From {file}, made on {archive.when} by {archive.by}, into {session.cluster.name}:", lines)
 
     saved = None
     if archive.volumes:
         streams = sealed.Streams(file, secret, len(archive.volumes))
         saved = SavedData(archive.volumes, streams, instances.hold_reason(archive.made), meter)
-    operation = Restore(data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced)
+    logins = OldLogins(users=control_machine.user_names(archive), registries=control_machine.registry_names(archive))
+    operation = Restore(
+        data=data, made=archive.when, keys=secret_keys.of(archive), saved=saved, replaced=replaced, logins=logins
+    )
     try:
         done = session.perform(operation, yes=yes, dry_run=dry_run, accepted=accept, show=show_plan)
     except RestoreRefusal as refusal:
@@ -255,6 +264,13 @@ def _note(plan: RestorePlan) -> None:
     outcome.note(resumed=plan.resumed, lost=lost, empty_volumes=list(plan.empty_volumes))
     outcome.note(filled_volumes=list(map(saved_document, plan.filled)))
     outcome.note(ending_runs=[{"job": job, "run": run} for job, run in plan.ending_runs])
+    if arrival := plan.arrival:
+        outcome.note(
+            lost_features=list(map(asdict, arrival.lost_features)),
+            gained_rights=list(map(asdict, arrival.gained_rights)),
+            suspended=list(arrival.suspended),
+            disabled_schedules=list(arrival.unscheduled),
+        )
 
 
 def _held(data: Data) -> Iterator[str]:
@@ -282,11 +298,24 @@ def _volume_fates(volumes: Sequence[SavedVolume], plan: RestorePlan, replaced: S
         if volume not in plan.filled:
             fate = f"will not be used, because the app still has one; to go back to it: --replace-volume {volume.app}"
         elif is_selected(volume.app, replaced):
-            fate = click.style("will replace the app's current data, which will go to the trash", fg="red")
+            kept = "go to the trash" if plan.has_trash else "be set aside"
+            fate = click.style(f"will replace the app's current data, which will {kept}", fg="red")
         else:
             fate = "will be filled before the app starts"
         warning = ", which was read while its task ran," if volume.is_live else ""
         yield f"{_described(volume)}{warning} {fate}"
+    for host, place in plan.previous:
+        yield f"the current data on {host} will be kept in {printable(place)}"
+
+
+def _arrival_lines(arrival: Arrival) -> Iterator[str]:
+    for difference in (*arrival.lost_features, *arrival.gained_rights):
+        yield click.style(str(difference), fg="yellow")
+    if arrival.suspended:
+        yield f"{', '.join(arrival.suspended)}: will be scaled to 0 until you apply a corrected definition"
+    if arrival.unscheduled:
+        yield f"the schedules of {', '.join(arrival.unscheduled)} will be disabled until you apply these jobs again"
+    yield "the old cluster will not be contacted: whatever still runs there will run twice"
 
 
 def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
@@ -297,7 +326,11 @@ def _plan(data: Data, plan: RestorePlan) -> Iterator[str]:
     if plan.lost:
         yield click.style(f"replaces {some((*plan.lost.apps, *plan.lost.settings), 'in all')}", fg="red")
     running = plural(trees.tasks(data).total(), "running task")
-    yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
+    if plan.arrival:
+        yield f"{running} will be started here"
+        yield from _arrival_lines(plan.arrival)
+    else:
+        yield f"{running}: each will be kept if that very task still runs, and otherwise started again"
     yield from loss_lines(plan.losses)
     for job, run in plan.ending_runs:
         yield click.style(f"the run {run} of the job {job} will end", fg="red")

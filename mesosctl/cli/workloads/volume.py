@@ -42,7 +42,7 @@ from mesosctl.operations.storage.volumes import (
     VolumeRestoration,
     require_reports,
 )
-from mesosctl.support.text import duration, plural
+from mesosctl.support.text import duration, plural, printable
 
 if TYPE_CHECKING:
     from mesosctl.clients.trash import StoredVolume
@@ -178,7 +178,7 @@ def _noted(transferred: Transferred) -> str:
 def import_(
     owner: str, file: BinaryIO, name: str, dry_run: bool, yes: bool, options: RunOptions, connection: ClusterConnection
 ) -> ExitCode:
-    """Fill a volume from a tar FILE; `-` is standard input. What it held goes to the trash.
+    """Fill a volume from a tar FILE; `-` is standard input. What it held goes to the trash, or is set aside.
 
     Name it by its app or pod, or its persistence id. An app without instances gets a new volume. The instance is
     stopped during the import, and then returns to its previous state. A file that is damaged changes nothing. Needs SSH
@@ -192,7 +192,9 @@ def import_(
         outcome.note(bytes=None, sha256=None, verified=None, disarmed=None)
         into = described(plan.volume) if plan.volume else f"{plan.app}: a new volume"
         click.echo(f"  {into} will be filled from {source.name}")
-        if plan.volume and not plan.volume.empty:
+        if plan.previous:
+            click.echo(f"  its current contents will be set aside in\n    {printable(plan.previous)}")
+        elif plan.volume and not plan.volume.empty:
             click.echo("  its current contents will go to the trash")
         if plan.instance and not plan.instance.stopped:
             click.echo("  its instance will be stopped until that is done")

@@ -17,6 +17,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 
+import yaml
 from msgspec.structs import replace
 
 from mesosctl.engine.lock import LocalLock, owner
@@ -123,13 +124,20 @@ def summary(contents: Contents, inventory: Path, loaded: Loaded) -> Iterator[str
             "not the key of the certificate authority, which this machine lacks. On new hosts the cluster "
             "will be restored under a new authority"
         )
-    if names := _user_names(contents):
+    if names := user_names(contents):
         yield f"{plural(len(names), 'user')}: {some(names, 'in all')}"
     if others := named(inventory, loaded)[1]:
         yield f"not {', '.join(map(str, others))}: copy it yourself if it is needed elsewhere"
 
 
-def _user_names(contents: Contents) -> list[str]:
+def registry_names(contents: Contents) -> list[str]:
+    """The registries for which a backup's inventory has logins. The files that it refers to need not be here."""
+    with suppress(yaml.YAMLError, KeyError, TypeError):
+        return sorted(yaml.safe_load(contents.inventory.content)["docker"]["logins"])
+    return []
+
+
+def user_names(contents: Contents) -> list[str]:
     with suppress(KeyError, ValueError):
         listed = parse_users(contents.state[ClusterState(Path()).users.name].content)
         return sorted(user.name for user in listed if user.is_active)

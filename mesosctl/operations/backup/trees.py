@@ -31,7 +31,7 @@ REGISTRY = "/registry"
 UNFINISHED = b"0 run `mesosctl restore` again, it was interrupted "
 """Its content during a restore, followed by the names of other trees that are being written, as JSON."""
 FRAMEWORK, HANDOVER, INSTANCE = "framework", "handover", "instance:"
-SECRET = "secret:"
+SECRET, SUBSCRIBERS = "secret:", "subscribers"
 JOB, JOB_STATE, JOBS_CURRENT = "job:", "job-state:", "jobs-current"
 """Without the last key, Marathon starts no run that was planned before the restore: it may have happened."""
 AGENT, RESTRICTION, GONE, MACHINE = "agents/", "restrictions/", "gone/", "machines/"
@@ -57,6 +57,8 @@ class OnAgents:
     frameworks: frozenset[str] = frozenset()
     """Ids of the frameworks that have tasks or volumes."""
     volumes: frozenset[str] = frozenset()
+    tasks: frozenset[str] = frozenset()
+    """Ids of the tasks that run, if the masters keep no list of their agents in ZooKeeper."""
     asked: frozenset[str] = frozenset()
     """Host names of the agents that have named all their volumes."""
     unasked: frozenset[str] = frozenset()
@@ -111,6 +113,23 @@ def apps(data: Data) -> dict[str, str]:
             case ["", "state", "app" | "pod", _, name] if node.data:
                 by_id["/" + name.replace("_", "/")] = str(zlib.crc32(node.data))
     return by_id
+
+
+def records(data: Data) -> dict[str, Any]:
+    """All values of the bundled Marathon, decoded, by key."""
+    return {key: _decoded(node) for key, node in _values(data.marathon)}
+
+
+def with_records(data: Data, changes: Mapping[str, Any]) -> Nodes:
+    """Marathon's nodes with other values for some of its keys. None removes one."""
+    nodes = {}
+    for path, node in data.marathon.items():
+        if (key := _key(path)) not in changes:
+            nodes[path] = node
+        elif changes[key] is not None:
+            text = json.dumps(changes[key]).encode()
+            nodes[path] = Znode(b"z" + zlib.compress(text) if node.data.startswith(b"z") else text)
+    return nodes
 
 
 def jobs(data: Data) -> list[str]:
@@ -352,5 +371,7 @@ def stays(instance: Mapping[str, Any], known_agents: set[str], on_agents: OnAgen
     if instance.get("hold") and not agent:
         return True
     if volumes and (volumes & on_agents.volumes or agent.get("host") in on_agents.unasked):
+        return True
+    if (instance.get("task") or {}).get("id") in on_agents.tasks:
         return True
     return agent.get("id") in known_agents and not (volumes and agent.get("host") in on_agents.asked)

@@ -16,7 +16,7 @@ from mesosctl.clients.residents import Residents
 from mesosctl.clients.trash import StoredVolume
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Host, Secret
-from mesosctl.operations.backup import instances, previous
+from mesosctl.operations.backup import instances, previous, trees
 from mesosctl.operations.backup.contents import Contents, SavedVolume
 from mesosctl.operations.backup.instances import OwnedVolume
 from mesosctl.operations.backup.sealed import Streams, Writer
@@ -28,7 +28,6 @@ from mesosctl.operations.storage.volume_data import (
     counted,
     fill_volume,
     read_volume,
-    require_filling,
     unmetered,
 )
 from mesosctl.operations.storage.volume_users import NO_STOP, WAIT_SECONDS, Pauses, VolumeUsers
@@ -101,9 +100,12 @@ class BackUpWithVolumes(Operation[BackupPlan, BackupWritten]):
         return ()  # Marathon lets only one client hold an instance
 
     def plan(self, context: Context) -> BackupPlan:
-        fix = "back up without volumes, and save each with `mesosctl volume export APP FILE`"
-        require_filling(context.cluster, "a backup with volumes could not be restored", fix)
         assert self.contents.data
+        if trees.apps(self.contents.data) and trees.REGISTRY not in self.contents.data.marathon:
+            raise RefusedError(
+                "a backup with volumes could not be restored: Apache's Marathon cannot hold an instance stopped",
+                fix="back up without volumes, and save each with `mesosctl volume export APP FILE`",
+            )
         owned = list(instances.volumes(self.contents.data))
         require_matches([volume.app for volume in owned], self.selection, "the cluster")
         users = VolumeUsers.ask(context, measured_holdings(context))

@@ -82,12 +82,12 @@ class Loss(NamedTuple):
         return Problem(self.withdrawal.id, (), str(self), self.withdrawal.fix, apps=apps, may_be_accepted=True)
 
 
-def _uses_names(dependent: Dependent) -> bool:
+def uses_names(dependent: Dependent) -> bool:
     written = {field: value for field, value in dependent.definition.items() if field not in _UNRELATED}
     return bool(_NAME_IN_USE.search(json.dumps(written)))
 
 
-def _has_urls(dependent: Dependent) -> bool:
+def has_urls(dependent: Dependent) -> bool:
     """Before 0.4, only the labels tell."""
     labels = dependent.definition.get("labels") or {}
     return bool(dependent.urls) or any(name.startswith("HAPROXY_") for name in labels)
@@ -97,13 +97,13 @@ _NO_NAMES = Withdrawal(
     id=LOST_NAMES,
     what="names will be turned off, but these have a VIP or refer to a name",
     fix="keep `names` in the inventory, or change these definitions first",
-    concerns=_uses_names,
+    concerns=uses_names,
 )
 _NO_INGRESS = Withdrawal(
     id=LOST_URLS,
     what="no host will be an ingress, so these will lose their URLs",
     fix="keep the role ingress, or give it to another host",
-    concerns=_has_urls,
+    concerns=has_urls,
 )
 
 

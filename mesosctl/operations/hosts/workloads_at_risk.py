@@ -10,6 +10,7 @@ from mesosctl.clients.volumes import Task, app_of_task, app_of_volume
 from mesosctl.errors import MesosctlError
 from mesosctl.facts import Facts
 from mesosctl.model import Role
+from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import Context
 from mesosctl.tasks.mesos.service import AGENT, work_dir
 
@@ -28,6 +29,8 @@ def at_stake(context: Context) -> list[Holdings]:
         report = reports.get(name)
         if report is None or report.error:
             report = _on_disk(name, host_facts, report.error if report else None)
+        elif not cluster.can(Capability.TRASH):  # the agent does not know what imports have set aside
+            report = replace(report, trash=_on_disk(name, host_facts, None).trash)
         directories = work_dir(host_facts.mesos.agent) or (cluster.agent(cluster.host(name)).work_dir,)
         holdings.append(replace(report, work_dir=directories[0]))
     return holdings

@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from mesosctl.clients.volumes import Task, Volume, report_from_disk
 from mesosctl.facts import Facts
 from mesosctl.model import Host, Role
+from mesosctl.model.distribution import Capability
 from mesosctl.operations.backup import trees
 from mesosctl.operations.backup.contents import Data
 from mesosctl.operations.context import Context
@@ -106,6 +107,7 @@ def ask(context: Context) -> Workloads:
     summary = trees.OnAgents(
         frameworks=frozenset({task.framework_id for task in tasks} | {volume.framework_id for volume in volumes}),
         volumes=frozenset(volume.id for volume in volumes),
+        tasks=frozenset(() if cluster.can(Capability.REGISTRY_IN_ZOOKEEPER) else (task.id for task in tasks)),
         asked=hostnames([host for host in agents if host.name in complete]),
         unasked=hostnames(unasked),
     )

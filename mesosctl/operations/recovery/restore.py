@@ -12,7 +12,7 @@ from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.facts import Facts
 from mesosctl.inspection import disasters
 from mesosctl.model import Cluster, Role
-from mesosctl.model.distribution import MarathonKind
+from mesosctl.model.distribution import Capability, MarathonKind
 from mesosctl.model.secret_keys import SecretKeys
 from mesosctl.model.vault import OBTAIN
 from mesosctl.operations.apps.restored import await_tasks
@@ -23,7 +23,7 @@ from mesosctl.operations.base import Impact, Operation, Outcome, Plan, Precondit
 from mesosctl.operations.context import Context
 from mesosctl.operations.hosts.drain import drained_hosts
 from mesosctl.operations.preconditions import reachable
-from mesosctl.operations.recovery import orphaned_workloads, recovery_steps
+from mesosctl.operations.recovery import orphaned_workloads, outgrowing, recovery_steps
 from mesosctl.operations.recovery.orphaned_workloads import Losses, Workloads
 from mesosctl.operations.recovery.recovery_steps import (
     BEFORE_MARATHON,
@@ -34,7 +34,7 @@ from mesosctl.operations.recovery.recovery_steps import (
 )
 from mesosctl.operations.refusals import SafetyRefusal
 from mesosctl.operations.setup import services
-from mesosctl.operations.storage.volume_data import require_filling
+from mesosctl.operations.storage.volume_data import previous_place
 from mesosctl.problems import Problem
 from mesosctl.problems.accepted import Accepted
 from mesosctl.support.text import some
@@ -73,6 +73,11 @@ class RestorePlan(Plan):
     """An earlier restore has done everything else."""
     places: Mapping[str, Sequence[str]] = field(default_factory=dict)
     """By app, the hostname of each restored instance."""
+    has_trash: bool = True
+    previous: Sequence[tuple[str, str]] = ()
+    """Without a trash: the host and the place where the contents of each replaced volume will be set aside."""
+    arrival: outgrowing.Arrival | None = None
+    """Set if the backup is from the bundled runtime, and the cluster has another."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -99,6 +104,7 @@ class Restore(Operation[RestorePlan, Restored]):
     saved: SavedData | None = None
     replaced: Collection[str] = ()
     """Apps and groups whose volumes are filled even if they still exist."""
+    logins: outgrowing.OldLogins = field(default_factory=outgrowing.OldLogins)
     action = "restore"
 
     def preconditions(self) -> Sequence[Precondition]:
@@ -113,7 +119,7 @@ class Restore(Operation[RestorePlan, Restored]):
 
     def plan(self, context: Context) -> RestorePlan:
         plan = self._plan(context, zookeeper_serves=bool(disasters.serving(context.cluster, context.facts)))
-        return replace(plan, changes=[recovery_steps.start(context)])
+        return replace(plan, changes=[recovery_steps.start(context)], has_trash=context.cluster.can(Capability.TRASH))
 
     def check(self, plan: RestorePlan, context: Context) -> None:
         check_lost(plan, context.accepted, self.made)
@@ -124,6 +130,8 @@ class Restore(Operation[RestorePlan, Restored]):
             with znodes.connected(context.cluster) as zookeeper:
                 present = trees.read(zookeeper, context.cluster)
         interrupted, question = trees.interrupted(present), f"Restore this into {context.cluster.name}?"
+        arrival = self._arrival(context)
+        backup = self._backup(arrival)
         if interrupted is None and (unfilled := self._to_fill(present)):
             nothing = trees.Lost((), ())
             return RestorePlan(
@@ -135,29 +143,49 @@ class Restore(Operation[RestorePlan, Restored]):
                 filled=unfilled,
                 only_fills=True,
                 places=instances.hosts_by_app(present),
+                arrival=arrival,
             )
+        if arrival and interrupted is None:
+            outgrowing.require_empty(context.cluster, present)
         workloads = orphaned_workloads.ask(context)
-        data = self._fitted(present, workloads)
+        data = self._fitted(backup, present, workloads)
         framework = trees.framework_after(data, present, workloads.summary)
         on_agents = orphaned_workloads.of(context, workloads, data, framework, former=trees.framework_id(present))
-        lost = trees.lost(present, self.data)
-        unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(self.data).keys()
+        lost = trees.lost(present, backup)
+        unknown_apps = {task.app for task in on_agents.tasks if task.app} - trees.apps(backup).keys()
         knows_agents = trees.agents(present) or not workloads.unasked
         return RestorePlan(
             question=question,
             resumed=interrupted is not None,
             starts_zookeeper=not zookeeper_serves,
-            others=trees.missing(self.data, present) if interrupted is None else interrupted,
+            others=trees.missing(backup, present) if interrupted is None else interrupted,
             lost=replace(lost, apps=tuple(sorted({*lost.apps, *unknown_apps}))),
             empty_volumes=trees.without_volumes(data, present, workloads.summary) if knows_agents else [],
             workloads=workloads,
             losses=on_agents,
-            ending_runs=sorted(trees.active_runs(present) - trees.active_runs(self.data)),
+            ending_runs=sorted(trees.active_runs(present) - trees.active_runs(backup)),
             filled=self._to_fill(data),
             places=instances.hosts_by_app(data),
+            previous=list(self._previous_places(context.cluster, data, workloads)),
+            arrival=arrival,
         )
 
-    def _fitted(self, present: Data, workloads: Workloads) -> Data:
+    def _arrival(self, context: Context) -> outgrowing.Arrival | None:
+        if not outgrowing.applies(context.cluster, context.facts, self.data):
+            return None
+        return outgrowing.arrival(context.cluster, self.data, self.saved.volumes if self.saved else (), self.logins)
+
+    def _backup(self, arrival: outgrowing.Arrival | None) -> Data:
+        return arrival.data if arrival else self.data
+
+    def _previous_places(self, cluster: Cluster, data: Data, workloads: Workloads) -> Iterator[tuple[str, str]]:
+        filled = {volume.instance for volume in self._to_fill(data)}
+        replaced = {volume.id for volume in instances.volumes(data) if volume.instance in filled}
+        for volume in workloads.volumes:
+            if volume.id in replaced and (place := previous_place(cluster, volume)):
+                yield volume.host, place
+
+    def _fitted(self, backup: Data, present: Data, workloads: Workloads) -> Data:
         filling = instances.Filling()
         if self.saved:
             filling = instances.Filling(
@@ -165,7 +193,7 @@ class Restore(Operation[RestorePlan, Restored]):
                 saved={volume.instance for volume in self.saved.volumes},
                 replaced={volume.instance for volume in self.saved.volumes if is_selected(volume.app, self.replaced)},
             )
-        return instances.fitted(self.data, present, workloads.summary, filling)
+        return instances.fitted(backup, present, workloads.summary, filling)
 
     def _to_fill(self, data: Data) -> list[SavedVolume]:
         """The saved volumes whose instances are held for them in this state of Marathon."""
@@ -193,7 +221,7 @@ class Restore(Operation[RestorePlan, Restored]):
         drained = drained_hosts(context)
         waiting = {app: [drained[name] for name in names if name in drained] for app, names in plan.places.items()}
         with context.apis() as apis:
-            await_tasks(apis.marathon, trees.tasks(self.data), context.events.say, drained=waiting)
+            await_tasks(apis.marathon, trees.tasks(self._backup(plan.arrival)), context.events.say, drained=waiting)
         return Restored(empty_volumes=empty, filled=plan.filled)
 
     def _restore_state(self, plan: RestorePlan, context: Context) -> list[str]:
@@ -201,15 +229,15 @@ class Restore(Operation[RestorePlan, Restored]):
 
         Masters come first, because only they know the agents, and so the tasks of the backup that may still run.
         """
-        cluster, start = context.cluster, services.start_steps()
+        cluster, start, backup = context.cluster, services.start_steps(), self._backup(plan.arrival)
         secret_keys.install(context, self.keys)
         run_steps(context, stop_clients(), NOT_STOPPED)
         with _writing(context, "the masters' state") as zookeeper:
-            trees.write_masters(zookeeper, cluster, self.data, plan.others)
+            trees.write_masters(zookeeper, cluster, backup, plan.others)
         run_steps(context, [step for step in start if step.stage.name in BEFORE_MARATHON], UNFINISHED)
         orphaned_workloads.end_former_marathons(context, plan.losses.former_marathons)
         with _writing(context, "Marathon's state") as zookeeper:
-            data = self._fitted(trees.read(zookeeper, cluster), plan.workloads)
+            data = self._fitted(backup, trees.read(zookeeper, cluster), plan.workloads)
             empty = trees.write_marathon(zookeeper, cluster, data, plan.workloads.summary)
         if empty:
             context.events.say(
@@ -236,7 +264,6 @@ class Restore(Operation[RestorePlan, Restored]):
         )
         if not self.saved:
             return
-        require_filling(context.cluster, "the backup has volumes", "restore it into a cluster with the bundled runtime")
         # Marathon cannot be asked if ZooKeeper has lost its data.
         with context.apis() as apis, suppress(TransportError, Unavailable):
             try:
@@ -250,8 +277,8 @@ class Restore(Operation[RestorePlan, Restored]):
 
 
 def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> None:
-    """Raises RefusedError if the cluster's Marathon or masters could not read what a backup holds."""
-    if not trees.apps(data):
+    """Raises RefusedError if the cluster's Marathon could not read what a backup holds."""
+    if not (trees.apps(data) or trees.jobs(data) or trees.secrets(data)):
         return
     saved = MarathonKind.BUNDLED if trees.REGISTRY in data.marathon else MarathonKind.APACHE
     present = runtime.marathon_kind(cluster, facts)
@@ -259,11 +286,6 @@ def check_programs(cluster: Cluster, facts: Mapping[str, Facts], data: Data) -> 
         raise RefusedError(
             f"the backup is from a cluster with {saved.value}, and this one has {present.value}",
             fix=f"restore it into a cluster with {saved.value}, or {COPY_APPS}",
-        )
-    if trees.REGISTRY in data.mesos and not runtime.reads_registry_in_zookeeper(cluster, facts):
-        raise RefusedError(
-            f"the backup is from a cluster with the bundled runtime, and this one has {cluster.mesos_kind.value}",
-            fix=f"restore it into a cluster with the bundled runtime, or {COPY_APPS}",
         )
 
 
@@ -304,6 +326,8 @@ def check_lost(plan: RestorePlan, accepted: Accepted, made: str, result: str = "
     if plan.lost.settings and not plan.resumed:
         text = f"{lost}: {some(plan.lost.settings, 'in all')}"
         losses.append(Problem(LOST_SETTINGS, (), text, fix, may_be_accepted=True))
+    if plan.arrival and not plan.only_fills:
+        losses += plan.arrival.refusals()
     losses += plan.losses.refusals(f"the backup of {made} does not know of newer volumes")
     if refused := [loss for loss in losses if not accepted.covers(loss)]:
         raise RestoreRefusal(plan, refused, result)

@@ -12,13 +12,14 @@ from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from dataclasses import dataclass
 
-from mesosctl.clients.trash import Inbox, StoredVolume
+from mesosctl.clients.trash import StoredVolume
 from mesosctl.clients.volumes import NotFoundOnAgent, Volume
 from mesosctl.engine.command import PATH
-from mesosctl.errors import MesosctlError, RefusedError
+from mesosctl.errors import MesosctlError
 from mesosctl.model import Cluster
 from mesosctl.model.distribution import Capability
 from mesosctl.operations.context import Context
+from mesosctl.operations.storage.volume_swap import ON_WHOLE_DISK, SET_ASIDE, Swap, host_accounts, place_of_previous
 from mesosctl.support.polling import wait_until
 from mesosctl.support.text import printable
 from mesosctl.transport import Completed, Connection
@@ -43,7 +44,7 @@ PACK = f"""\
 cd {{path}} || exit 2
 exec tar --create --file=- --format=posix --pax-option=delete=atime,delete=ctime --blocking-factor=128 \\
   --numeric-owner --sparse --one-file-system {ATTRIBUTES} {CAPABILITIES} \\
-  --anchored --exclude='./.trash-{"[0-9a-f]" * 8}' .
+  --anchored --exclude='./{ON_WHOLE_DISK}' .
 """
 UNPACK = f"""\
 cd -P {{path}} || exit 2
@@ -116,28 +117,28 @@ def read_volume(context: Context, volume: Volume, *, is_live: bool = False) -> G
         raise _failure(volume, "cannot be read", ended, "correct that, and try again")
 
 
-def require_filling(cluster: Cluster, what: str, fix: str) -> None:
-    """Raise RefusedError unless the agents can fill volumes. Call it before anything is stopped for that."""
-    if not cluster.can(Capability.FILL_VOLUMES):
-        raise RefusedError(f"{what}: the agents of {cluster.mesos_kind.value} cannot fill volumes", fix=fix)
+def previous_place(cluster: Cluster, volume: Volume) -> str:
+    """Where filling a volume leaves what it held; "" for the trash."""
+    return "" if cluster.can(Capability.TRASH) else place_of_previous(volume)
 
 
 def fill_volume(
     context: Context, volume: Volume, chunks: Iterable[bytes], *, is_trusted: bool = False, size: int = 0
 ) -> Filled:
-    """Replace the data of a volume that no task uses with a tar stream. What it held goes to the trash.
+    """Replace the data of a volume that no task uses with a tar stream. What it held goes to `previous_place`.
 
     The volume stays as it is unless `chunks` end without an error, so they can verify themselves. Only a stream that
     `is_trusted` may create devices and privileged programs. `size` is the room that it needs, if that is known.
     """
-    with _inbox(context, volume) as inbox, _connected(context, volume.host) as connection:
-        unpack = UNPACK.format(path=shlex.quote(inbox.path), size=size, capabilities=CAPABILITIES if is_trusted else "")
+    receiving = _through_trash if context.cluster.can(Capability.TRASH) else _through_swap
+    with receiving(context, volume) as inbox, _connected(context, volume.host) as connection:
+        unpack = UNPACK.format(path=shlex.quote(inbox), size=size, capabilities=CAPABILITIES if is_trusted else "")
         ended = connection.upload("".join((PRELUDE, unpack, "" if is_trusted else DISARM, FLUSH)), chunks)
         if ended.exit_status == NO_ROOM:
             raise MesosctlError(
                 f"the disk of {volume.path} has no room for {size / 2**20:.0f} MB next to its present data",
                 where=volume.host,
-                fix="the volume is unchanged. Free some space, for example with mesosctl volume purge",
+                fix="the volume is unchanged. Free some space; mesosctl volume list shows the volumes there",
             )
         if ended.exit_status != 0:
             raise _failure(volume, "cannot be filled", ended, "the volume is unchanged")
@@ -168,7 +169,7 @@ def _connected(context: Context, host: str) -> Iterator[Connection]:
 
 
 @contextmanager
-def _inbox(context: Context, volume: Volume) -> Iterator[Inbox]:
+def _through_trash(context: Context, volume: Volume) -> Iterator[str]:
     """A directory whose contents become those of the volume if the body succeeds, and are deleted otherwise."""
     with context.apis() as apis:
         try:
@@ -177,13 +178,51 @@ def _inbox(context: Context, volume: Volume) -> Iterator[Inbox]:
             fix = "filling a volume needs the bundled agent of this release: mesosctl upgrade"
             raise MesosctlError(error.what, where=volume.host, fix=fix) from None
     try:
-        yield inbox
+        yield inbox.path
         with context.apis() as apis:  # an idle connection may not outlast the transfer
             apis.trash().accept(inbox)
     except BaseException:
         with suppress(MesosctlError), context.apis() as apis:  # otherwise it expires
             apis.trash().discard(inbox)
         raise
+
+
+@contextmanager
+def _through_swap(context: Context, volume: Volume) -> Iterator[str]:
+    """The same without the agent's help."""
+    swap, accounts = Swap.of(volume), _accounts(context, volume)
+
+    def run(script: str, fix: str = "the volume is unchanged") -> Completed:
+        with _connected(context, volume.host) as connection:
+            ended = connection.upload(PRELUDE + script, ())
+        if ended.exit_status != 0:
+            raise _failure(volume, "cannot be filled", ended, fix)
+        return ended
+
+    try:
+        run(swap.prepare())
+        yield swap.incoming
+        if accounts:
+            run(swap.hand_over(accounts))
+        await_volume(context, volume.id, volume.host)  # the hold may have expired during the transfer
+    except BaseException:
+        with suppress(MesosctlError):  # otherwise the next filling does it
+            run(swap.discard())
+        raise
+    swapped = run(swap.commit(), f"nothing was deleted: any file that it lacks is in {swap.previous}. Run this again")
+    if SET_ASIDE in swapped.errors.splitlines():
+        context.events.say(printable(f"The previous contents are in {swap.previous} on {volume.host}"))
+
+
+def _accounts(context: Context, volume: Volume) -> list[str]:
+    """The accounts of the host that must be able to write to a volume."""
+    if not volume.app:
+        return []
+    with context.apis() as apis:
+        definition = next((item for item in apis.marathon.definitions() if item["id"] == volume.app), None)
+    flags = context.cluster.marathon.flags
+    default = flags.get("task_user") or context.cluster.hardening.task_user or flags.get("mesos_user")
+    return host_accounts(definition, default) if definition else []
 
 
 def _failure(volume: Volume, what: str, ended: Completed, fix: str) -> MesosctlError:

@@ -22,7 +22,7 @@ from mesosctl.operations.apps.drain_plan import successor_of
 from mesosctl.operations.apps.volume_plan import VolumePlan, VolumePlanner, is_on, is_usable
 from mesosctl.operations.context import Context
 from mesosctl.operations.hosts.drain import draining
-from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, require_filling, unmetered
+from mesosctl.operations.storage.volume_data import Meter, await_volume, copy_volume, unmetered
 from mesosctl.operations.storage.volume_target import UnfitTarget, provide_image, require_space
 from mesosctl.shared.marathon_model.answers.residents import MoveStage, Resident, VolumeSite
 from mesosctl.support.text import printable
@@ -58,7 +58,7 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     except ResidentsUnsupported:
         reason = "this Marathon cannot move volumes"
         plan = volume_plan.without_support(workloads, names, reason)
-        if plan.losses and context.cluster.can(Capability.FILL_VOLUMES):  # then it is an earlier release of ours
+        if plan.losses and context.cluster.can(Capability.TRASH):  # then it is an earlier release of ours
             raise _cannot_move(host, reason, "mesosctl upgrade") from None
         return plan
     except MesosctlError as error:
@@ -81,8 +81,6 @@ def plan_moves(context: Context, host: Host, holdings: Sequence[Holdings], succe
     ]
     planner = VolumePlanner(residents, workloads, destinations, names, preferred or successor, absent)
     plan = planner.plan({volume.id for volume in volumes})
-    if plan.moves or plan.hindrances:
-        _require_moves(context.cluster, host)
     if plan.hindrances:
         reasons = dict.fromkeys(f"{hindrance.app}: {hindrance.reason}" for hindrance in plan.hindrances)
         fixes = dict.fromkeys(hindrance.fix for hindrance in plan.hindrances)
@@ -171,7 +169,6 @@ class _Mover:
         return is_on(resident.site, self._hostnames) or is_on(resident.spare, self._hostnames)
 
     def _move(self, resident: Resident, preferred: Sequence[str]) -> None:
-        _require_moves(self._context.cluster, self._host)  # the volume may be newer than the plan
         self._context.changing(f"move of the volumes of {resident.id}", self._host.name)
         is_valid_here = is_on(resident.site, self._hostnames)
         if resident.move is MoveStage.SWITCHED:
@@ -341,14 +338,6 @@ def _host_of(cluster: Cluster, agent: Agent) -> Host | None:
 
 def _is_successor(cluster: Cluster, agent: Agent, successor: str) -> bool:
     return cluster.has_host(successor) and is_of(agent, cluster.host(successor))
-
-
-def _require_moves(cluster: Cluster, host: Host) -> None:
-    require_filling(
-        cluster,
-        f"refused, nothing was deleted. The volumes of {host.name} cannot be moved",
-        "save each with `mesosctl volume export APP FILE`. Then add --delete-volumes; the apps will get empty ones",
-    )
 
 
 def _cannot_move(host: Host, reason: str, remedy: str) -> RefusedError:

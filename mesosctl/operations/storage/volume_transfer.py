@@ -22,8 +22,8 @@ from mesosctl.operations.storage.volume_data import (
     await_volume,
     counted,
     fill_volume,
+    previous_place,
     read_volume,
-    require_filling,
     unmetered,
 )
 from mesosctl.operations.storage.volume_file import FileSummary, TarSource, TarTarget
@@ -139,6 +139,8 @@ class ImportPlan(Plan):
     """None: the app gets a new one."""
     instance: Resident | None = None
     """It will be held stopped."""
+    previous: str = ""
+    """Where the volume's current contents will be set aside; "" for the trash."""
 
 
 @dataclass(kw_only=True)
@@ -152,8 +154,6 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         return ()
 
     def plan(self, context: Context) -> ImportPlan:
-        fix = "scale the app to 0, and unpack the file into the volume; `mesosctl volume list` shows its path"
-        require_filling(context.cluster, "nothing was imported", fix)
         users = VolumeUsers.ask(context, measured_holdings(context))
         volume = self.choice.among(users.volumes())
         if volume is None:
@@ -161,11 +161,12 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
             self._check_app_without_volumes(app, users, context)
             plan = ImportPlan(question=f"Import into {app}?", app=app, volume=None)
         else:
-            if users.obstacle and not volume.disk:
+            previous = previous_place(context.cluster, volume)
+            if users.obstacle and not volume.disk and not previous:  # an earlier release of the bundled agent
                 raise RefusedError("its agent cannot fill volumes", where=volume.host, fix=users.obstacle.fix)
             instance = users.instance_to_stop(volume)
             question = f"Import into {volume.app or volume.id}?"
-            plan = ImportPlan(question=question, app=volume.app, volume=volume, instance=instance)
+            plan = ImportPlan(question=question, app=volume.app, volume=volume, instance=instance, previous=previous)
         self.source.verify()
         return plan
 
@@ -175,7 +176,8 @@ class ImportVolume(Operation[ImportPlan, Transferred]):
         pauses = Pauses(context)
         with pauses.stopped(plan.instance, [plan.volume]):
             transferred = self._fill(plan.volume, context)
-        pauses.await_return(done="The data are imported; `mesosctl volume restore` brings the previous ones back")
+        way_back = f"are in {plan.previous}" if plan.previous else "come back with `mesosctl volume restore`"
+        pauses.await_return(done=f"The data are imported; the previous ones {way_back}")
         return transferred
 
     def _check_app_without_volumes(self, app: str, users: VolumeUsers, context: Context) -> None:

@@ -19,6 +19,14 @@ IDS = (
     ),
     declare(
         IdKind.REFUSAL,
+        "lost-features",
+        "gained-rights",
+        meaning="Something in a backup of the bundled runtime will not work on Apache Mesos or Clusterd, or is less "
+        "restricted there.",
+        advice="Change what the refusal lists, or `mesosctl restore FILE --accept ID`.",
+    ),
+    declare(
+        IdKind.REFUSAL,
         "lost-volumes",
         meaning="`restore` or `recover quorum` would release volumes that the agents have and the older state lacks, "
         "or an agent is not responding.",

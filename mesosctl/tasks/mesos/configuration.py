@@ -52,7 +52,7 @@ FILES = (
 PROGRAMS = {program.role: program.service for program in (runtime_programs.MASTER, runtime_programs.AGENT)}
 
 MASTER_ENTRIES: tuple[str, ...] = ("registry", "registry.lock", "registry.new", "replicated_log/")
-DISK_ENTRIES = ("volumes/roles/", "volumes/trash/")
+DISK_ENTRIES = ("volumes/roles/", "volumes/trash/", "volumes/previous/")
 AGENT_ENTRIES: tuple[str, ...] = (
     *("meta/", "slaves/", "containers/*/+stdout", "executor-tls.*", "volumes/rescued/"),
     *DISK_ENTRIES,

@@ -26,7 +26,6 @@ PHRASES = {
     "names and VIPs": Capability.NAMES,
     "trash": Capability.TRASH,
     "memory limits": Capability.TASK_LIMITS,
-    "moving and restoring volumes": Capability.FILL_VOLUMES,
     "app exec": Capability.DOCKER_EXEC,
     "restart of Docker": Capability.DOCKER_RESTART,
     "cgroup v2": Capability.DOCKER_ON_CGROUP_V2,
@@ -78,10 +77,10 @@ REGISTRY = {trees.REGISTRY: Znode(b"1")}
         (Clusterd(), "apache", Data(mesos={}, marathon=REGISTRY), "this one has Apache's Marathon"),
         (Clusterd(), "", Data(mesos={}, marathon={}), "this one has the bundled Marathon"),
         ("bundled", "", Data(mesos={}, marathon={}), "this one has the bundled Marathon"),
-        (Clusterd(), "", Data(mesos=REGISTRY, marathon=REGISTRY), "this one has Clusterd"),
+        (Clusterd(), "", Data(mesos=REGISTRY, marathon=REGISTRY), ""),
     ],
 )
-def test_restore_judges_marathon_and_masters_separately(monkeypatch, distribution, own_marathon, backup, refusal):
+def test_restore_needs_the_same_kind_of_marathon(monkeypatch, distribution, own_marathon, backup, refusal):
     monkeypatch.setattr(trees, "apps", lambda data: {"/web": ""})
     facts = {"h1": SimpleNamespace(mesos=MesosFacts(present={"marathon": own_marathon}))}
     if refusal:

@@ -294,8 +294,6 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
 @pytest.mark.parametrize(
     ("command", "reason"),
     [
-        ("remove a1 -y", "cannot fill volumes"),
-        ("volume import /db db.tar -y", "cannot fill volumes"),
         ("volume restore /db -y", "have no trash"),
         ("volume purge /db -y", "have no trash"),
     ],
@@ -303,7 +301,6 @@ def test_only_a_marathon_that_could_never_move_a_volume_loses_it(mesosctl, world
 def test_what_apaches_agents_cannot_do_is_refused_before_the_app_stops(mesosctl, world, command, reason):
     world.deploy(database())
     before = list(world.site.marathon.instances())
-    Path("db.tar").write_bytes(bytes(10240))
     Path("inventory.yaml").write_text(INVENTORY + "distribution: preinstalled\n")
     assert f"the agents of Apache Mesos {reason}" in mesosctl(command, 4).err
     assert list(world.site.marathon.instances()) == before

@@ -1,0 +1,259 @@
+"""Fits a backup of a cluster with the bundled runtime to a new one with Apache Mesos or Clusterd.
+
+Marathon is the same on both, so its state is restored as usual. But the old cluster may still run, so nothing that acts
+by itself may arrive active. And the new agents would start some definitions wrongly, for example with an empty
+password, so those arrive scaled to 0.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+import msgspec
+
+from mesosctl.clients.placement import allowed_hostnames
+from mesosctl.errors import RefusedError
+from mesosctl.facts import Facts
+from mesosctl.model import Cluster, Role
+from mesosctl.operations.backup import instances, trees
+from mesosctl.operations.backup.contents import Data, SavedVolume
+from mesosctl.operations.dependents.before import Dependent, has_urls, uses_names
+from mesosctl.problems import Problem
+from mesosctl.shared.marathon_model import App, Pod, RunSpec
+from mesosctl.shared.marathon_model.admission import Setup, admit
+from mesosctl.shared.marathon_model.errors import ValidationError
+from mesosctl.shared.marathon_model.job import JobSpec, job_app
+from mesosctl.shared.marathon_model.output import app_json, pod_json
+from mesosctl.support.text import printable, some
+from mesosctl.tasks.marathon.configuration import marathon_flags
+from mesosctl.tasks.mesos.configuration import agent_flags
+from mesosctl.tasks.safety_checks.runtime import reads_registry_in_zookeeper
+
+Flags = Mapping[str, str]
+LOST_FEATURES, GAINED_RIGHTS = "lost-features", "gained-rights"
+PROCEDURE = "docs/migrating.md#outgrow-the-bundled-runtime"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OldLogins:
+    """The names of the old cluster's logins, which are not in ZooKeeper."""
+
+    users: Sequence[str] = ()
+    registries: Sequence[str] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class Difference:
+    what: str
+    names: Sequence[str]
+    """The apps, jobs, users or settings that it concerns."""
+
+    def __str__(self) -> str:
+        return printable(f"{', '.join(self.names)}: {self.what}")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Arrival:
+    """What becomes of the backup in the new cluster."""
+
+    data: Data
+    """The part that is restored."""
+    lost_features: Sequence[Difference]
+    gained_rights: Sequence[Difference]
+    suspended: Sequence[str]
+    """The apps and pods that are scaled to 0."""
+    unscheduled: Sequence[str]
+    """The jobs whose schedules are disabled."""
+
+    def refusals(self) -> Iterator[Problem]:
+        fix = f"change what you can in this inventory, or in the old cluster before another backup ({PROCEDURE})"
+        for id, heading, differences in (
+            (LOST_FEATURES, "these will not work here as they did:", self.lost_features),
+            (GAINED_RIGHTS, "these may have more rights here:", self.gained_rights),
+        ):
+            if differences:
+                yield Problem(id, (), "\n    ".join([heading, *map(str, differences)]), fix, may_be_accepted=True)
+
+
+class _Definition(NamedTuple):
+    name: str
+    """The id of an app or a pod, or `job ID`."""
+    spec: RunSpec
+
+    @property
+    def json(self) -> dict[str, Any]:
+        return pod_json(self.spec) if isinstance(self.spec, Pod) else app_json(self.spec)
+
+
+def applies(cluster: Cluster, facts: Mapping[str, Facts], backup: Data) -> bool:
+    """Whether the backup is from bundled masters, and the cluster has others."""
+    return trees.REGISTRY in backup.mesos and not reads_registry_in_zookeeper(cluster, facts)
+
+
+def require_empty(cluster: Cluster, present: Data) -> None:
+    """Raises RefusedError. The volumes of a rehearsal would otherwise be kept in place of the last backup's."""
+    if names := [*sorted(trees.apps(present)), *(f"job {id}" for id in trees.jobs(present))]:
+        raise RefusedError(
+            f"a backup of the bundled runtime needs an empty cluster of {cluster.mesos_kind.value}, and this one has "
+            f"{some(names, 'in all')}; nothing was changed",
+            fix="if this backup has already been restored, run mesosctl start-cluster. To start over, remove them with "
+            "mesosctl app destroy and mesosctl job destroy",
+        )
+
+
+def arrival(cluster: Cluster, backup: Data, saved: Collection[SavedVolume], logins: OldLogins) -> Arrival:
+    """Raises RefusedError if the cluster's Marathon cannot take the backup at all."""
+    setup, records = _setup(cluster), trees.records(backup)
+    if saved and not setup.reserves:
+        raise RefusedError(
+            "the backup has volumes, which this cluster's Marathon cannot create; nothing was changed",
+            fix="set mesos_role and mesos_authentication_principal in marathon.flags, and run mesosctl bootstrap",
+        )
+    jobs = [msgspec.convert(records[trees.JOB + id], JobSpec) for id in trees.jobs(backup)]
+    definitions = [*_apps_and_pods(records), *(_Definition(f"job {job.id}", job_app(job)) for job in jobs)]
+    agents = [agent_flags(cluster, host) for host in cluster.with_role(Role.AGENT)]
+    rights = [(item.name, what) for item in definitions for what in _rights(item.spec, cluster, agents)]
+    obstacles = [(item.name, what) for item in definitions for what in _obstacles(item, agents, setup)]
+    lacking = [(item.name, what) for item in definitions for what in _lacking_services(item, cluster)]
+    suspended = sorted({name for name, _ in obstacles} & trees.apps(backup).keys())
+    changes = {**_inactive_jobs(records), **_scaled_to_zero(records, suspended), trees.SUBSCRIBERS: None}
+    return Arrival(
+        data=Data(mesos={}, marathon=trees.with_records(backup, changes)),
+        lost_features=[*_grouped([*obstacles, *lacking]), *_left_behind(backup, records, saved, logins)],
+        gained_rights=_grouped(rights),
+        suspended=suspended,
+        unscheduled=[job.id for job in jobs if job.schedule],
+    )
+
+
+def _setup(cluster: Cluster) -> Setup:
+    hosts = cluster.with_role(Role.MARATHON)
+    if not hosts:
+        raise RefusedError("this cluster has no Marathon", fix="give a host that role, and run mesosctl bootstrap")
+    flags = marathon_flags(cluster, hosts[0])
+    role = flags.get("mesos_role", "*")
+    return Setup(
+        network_name=flags.get("default_network_name"),
+        features=tuple(flags.get("enable_features", "").split(",")),
+        role=role,
+        apache_mesos=True,
+        reserves=role != "*" and "mesos_authentication_principal" in flags,
+        secrets="secret_keys" in flags,
+    )
+
+
+def _apps_and_pods(records: Mapping[str, Any]) -> Iterator[_Definition]:
+    for key in sorted(records):
+        kind, _, id = key.partition(":")
+        if kind in ("app", "pod") and "@" not in id:
+            current = records[f"{key}@{records[key]}"]
+            yield _Definition(id, msgspec.convert(current, App) if kind == "app" else msgspec.convert(current, Pod))
+
+
+def _grouped(findings: Iterable[tuple[str, str]]) -> list[Difference]:
+    names = defaultdict(list)
+    for name, what in findings:
+        names[what].append(name)
+    return [Difference(what, concerned) for what, concerned in names.items()]
+
+
+# What differs.
+
+
+def _obstacles(definition: _Definition, agents: Sequence[Flags], setup: Setup) -> Iterator[str]:
+    """Why a definition must not be started, or cannot be."""
+    spec = definition.spec
+    try:
+        if isinstance(spec, Pod):
+            admit("pod", definition.json, lambda: spec, setup)
+        else:
+            admit("app", definition.json, lambda: spec, setup)
+    except ValidationError as error:
+        yield from (f"{violation.path}: {violation.message}" for violation in error.violations)
+    if not allowed_hostnames(definition.json, [flags["hostname"] for flags in agents]):
+        yield "the constraints allow none of this cluster's agents"
+    if isinstance(spec, App) and spec.container and spec.container.docker:
+        if _is_in_docker(spec) and not any("docker" in flags.get("containerizers", "") for flags in agents):
+            yield "no agent of this cluster runs Docker tasks"
+        if _is_in_docker(spec) and spec.user and spec.user.partition(":")[0].isdecimal():
+            yield "`user` must be the name of an account on the agents; give the number to Docker's parameter `user`"
+        if not _is_in_docker(spec) and not any("image_providers" in flags for flags in agents):
+            yield "an image of the type MESOS needs the agents' flag image_providers; use the type DOCKER"
+
+
+def _lacking_services(definition: _Definition, cluster: Cluster) -> Iterator[str]:
+    dependent = Dependent(definition.spec.id, definition.name, definition.json)
+    if uses_names(dependent):
+        yield "names and VIPs will not resolve; use a service port of the ingress"
+    if has_urls(dependent) and not cluster.with_role(Role.INGRESS):
+        yield "no URL will be served, because no host has the role ingress"
+    if _is_in_docker(definition.spec) and definition.spec.resident:
+        yield "each start gives a volume's top directory to root, or to `user`; other users cannot write to it"
+
+
+def _left_behind(
+    backup: Data, records: Mapping[str, Any], saved: Collection[SavedVolume], logins: OldLogins
+) -> list[Difference]:
+    saved_ids = {volume.id for volume in saved}
+    unsaved = sorted({volume.app for volume in instances.volumes(backup) if volume.id not in saved_ids})
+    subscribers = ["event subscribers"] if records.get(trees.SUBSCRIBERS) else []  # their URLs may hold passwords
+    differences = (
+        Difference("volumes will be empty, because the backup lacks their data; back up with --volumes", unsaved),
+        Difference("users cannot log in; there is only the administrator's login", logins.users),
+        Difference("images will be pulled without a login, unless agents have a docker_config", logins.registries),
+        Difference("will not be copied; set this up again", [*sorted(trees.settings(backup)), *subscribers]),
+        Difference("other programs' data in ZooKeeper will not be copied", trees.names(backup)),
+    )
+    return [difference for difference in differences if difference.names]
+
+
+def _rights(spec: RunSpec, cluster: Cluster, agents: Sequence[Flags]) -> Iterator[str]:
+    """The restrictions that only the bundled agent enforces."""
+    if _is_in_docker(spec):
+        if spec.user not in (None, "root") or (isinstance(spec, App) and spec.is_never_root):
+            yield "will run as the image's user, which may be root; set Docker's parameter `user`"
+        yield "may use any image that an agent has pulled, and start any number of processes"
+        return
+    if spec.user is None:
+        yield f"will run as {cluster.hardening.task_user or 'root'}, like the commands of all other groups"
+    yield "may gain privileges through setuid programs, and read the world-readable files in other apps' volumes"
+    isolators = (flags.get("isolation", "") for flags in agents)
+    if not all("cgroups/mem" in names or "cgroups/all" in names for names in isolators):
+        yield "may exceed `mem`, because the agents' flag isolation lacks cgroups/mem"
+
+
+def _is_in_docker(spec: RunSpec) -> bool:
+    return isinstance(spec, App) and spec.container is not None and spec.container.type == "DOCKER"
+
+
+# Changes to Marathon's records. None removes one.
+
+
+def _inactive_jobs(records: Mapping[str, Any]) -> dict[str, Any]:
+    """A run that was active continues in the old cluster, and must not start here too."""
+    changes = {}
+    for key, record in records.items():
+        if key.startswith(trees.JOB):
+            schedules = [{**schedule, "enabled": False} for schedule in record.get("schedules", ())]
+            changes[key] = {**record, "schedules": schedules}
+        elif key.startswith(trees.JOB_STATE):
+            changes[key] = {**record, "active": []}
+    return changes
+
+
+def _scaled_to_zero(records: Mapping[str, Any], ids: Collection[str]) -> dict[str, Any]:
+    """Instances with volumes stay as suspended ones, so that they still get their data."""
+    changes: dict[str, Any] = {}
+    for id in ids:
+        kind = "app" if f"app:{id}" in records else "pod"
+        key = f"{kind}:{id}@{records[f'{kind}:{id}']}"
+        scale = {"instances": 0} if kind == "app" else {"scaling": {**records[key]["scaling"], "instances": 0}}
+        changes[key] = {**records[key], **scale}
+    for key, record in records.items():
+        if key.startswith(trees.INSTANCE) and record["app"][0] in ids:
+            has_data = record.get("reservation") and record["goal"] != "Decommissioned"
+            changes[key] = {**record, "goal": "Stopped", "condition": "Reserved"} if has_data else None
+    return changes
