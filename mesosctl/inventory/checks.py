@@ -14,7 +14,7 @@ from mesosctl.errors import Severity
 from mesosctl.inventory import host_settings, ports
 from mesosctl.inventory.editions import LONGEST_TASK_USER
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Capability, Clusterd, MesosKind
+from mesosctl.model.distribution import Capability, Clusterd
 from mesosctl.settings.flag_values import CLUSTERD_FLAGS, ISOLATORS, marathon_flags, unsupported_flags
 from mesosctl.settings.problem import nearest
 from mesosctl.settings.reader import ANY, KeyPath, SettingsReader
@@ -89,7 +89,6 @@ def check(cluster: Cluster, reader: SettingsReader) -> None:
     _task_limits(cluster, reader)
     _marathon_principal(cluster, reader)
     _authentication(cluster, reader)
-    _secrets(cluster, reader)
     _group_users(cluster, reader)
     _separation_of_tasks(cluster, reader)
     _registry_logins(cluster, reader)
@@ -397,7 +396,7 @@ def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
     if isinstance(source, Clusterd) and cluster.mesos.prefix != source.PREFIX:
         message = f"Clusterd's packages install to {source.PREFIX}"
         reader.complain(("mesos", "prefix"), message, involved=(("distribution",),), expected="no mesos.prefix")
-    if source != "bundled":
+    if not cluster.can(Capability.KNOWN_FLAGS):
         return  # a tarball, a package of any name and a preinstalled Mesos may be Clusterd
     for section, flags in ((("mesos", "master"), cluster.mesos.master.flags), *_agent_flags(cluster).items()):
         for flag in (flag for flag in flags if flag in CLUSTERD_FLAGS):
@@ -411,7 +410,7 @@ def _clusterd(cluster: Cluster, reader: SettingsReader) -> None:
 
 def _marathon_flags(cluster: Cluster, reader: SettingsReader) -> None:
     """The bundled Marathon does not start with an unknown flag. Other Marathons may have more flags."""
-    if cluster.mesos_kind is not MesosKind.BUNDLED:
+    if not cluster.can(Capability.KNOWN_FLAGS):
         return
     known = marathon_flags()
     for flag in cluster.marathon.flags:
@@ -434,7 +433,7 @@ def _isolation(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader
 
 def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
     """Warnings, not errors: the programs start with these flags, and existing inventories may have them."""
-    if cluster.mesos_kind is not MesosKind.BUNDLED:
+    if not cluster.can(Capability.KNOWN_FLAGS):
         return
     for program, section, flags in (
         ("master", ("mesos", "master"), cluster.mesos.master.flags),
@@ -451,7 +450,7 @@ def _unsupported_flags(cluster: Cluster, reader: SettingsReader) -> None:
 def _task_variables(cluster: Cluster, section: KeyPath, flags: dict[str, str], reader: SettingsReader) -> None:
     flag = "executor_environment_variables"
     text = flags.get(flag)
-    if text is None or cluster.mesos_kind is not MesosKind.BUNDLED or text.startswith("file://"):
+    if text is None or not cluster.can(Capability.KNOWN_FLAGS) or text.startswith("file://"):
         return
     import json  # few inventories need it, and validate starts faster without
 
@@ -493,12 +492,6 @@ def _marathon_principal(cluster: Cluster, reader: SettingsReader) -> None:
         message = f"Marathon would log in as `{principal}` with the secret of `{granted.marathon}`"
         expected = "the principal of mesos.authentication.marathon, or no such flag"
         reader.complain(("marathon", "flags", flag), message, expected=expected, severity=Severity.WARNING)
-
-
-def _secrets(cluster: Cluster, reader: SettingsReader) -> None:
-    if cluster.marathon.secrets and not cluster.can(Capability.SECRETS):
-        message = "secrets need the bundled runtime, so Marathon will refuse them"
-        reader.complain(("marathon", "secrets"), message, expected="false", severity=Severity.WARNING)
 
 
 def _group_users(cluster: Cluster, reader: SettingsReader) -> None:

@@ -15,7 +15,7 @@ from types import MappingProxyType
 from typing import Any
 
 from mesosctl.model import Cluster, FirewallMode, Role
-from mesosctl.model.distribution import Capability, MesosKind
+from mesosctl.model.distribution import Capability
 from mesosctl.model.learned import key_of
 from mesosctl.model.origins import LeftOut
 from mesosctl.settings.reader import KeyPath, SettingsReader
@@ -68,11 +68,10 @@ def _needs(capability: Capability) -> Need:
     return Need(lambda cluster: cluster.can(capability), "only the bundled runtime supports that")
 
 
-_INGRESS = _needs(Capability.INGRESS)
 # Other distributions may run a Marathon that lacks the feature, and an inventory does not say which one they run.
-_KNOWN_MARATHON = Need(
-    lambda cluster: cluster.mesos_kind is MesosKind.BUNDLED, "only the bundled runtime supports that"
-)
+_KNOWN_MARATHON = _needs(Capability.KNOWN_FLAGS)
+_SECRETS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if the inventory sets it")
+_INGRESS = Need(_KNOWN_MARATHON.is_met, "this distribution gets that only if you remove it from optional_roles")
 _MARATHON = Need(lambda cluster: bool(cluster.with_role(Role.MARATHON)), "no host runs Marathon")
 _AGENT_LOGINS = Need(
     lambda cluster: bool(cluster.secure) or "http_credentials" not in cluster.marathon.flags,
@@ -110,7 +109,7 @@ EDITIONS: Mapping[int, tuple[Default, ...]] = {
         Default("ingress.strict_headers", True, role=Role.INGRESS),
         Default("ingress.strict_paths", True, role=Role.INGRESS),
         Default("ingress.cookie_per_app", True, role=Role.INGRESS),
-        Default("marathon.secrets", True, (_needs(Capability.SECRETS),)),
+        Default("marathon.secrets", True, (_SECRETS,)),
         Default("marathon.flags.mesos_role", "marathon"),
         Default("marathon.flags.mesos_authentication_principal", "marathon", (_USUAL_PRINCIPAL,)),
         Default("marathon.flags.enable_features", "task_killing,maintenance_mode", (_KNOWN_MARATHON,)),
@@ -144,7 +143,7 @@ def _with_edition(cluster: Cluster, number: int, reader: SettingsReader) -> Clus
 
 
 def without_unsupported_ingress(cluster: Cluster) -> Cluster:
-    """The cluster without an optional ingress, if its distribution has none. A host keeps its only role."""
+    """The cluster without an optional ingress, if its Marathon may lack one. A host keeps its only role."""
     ingress = {Role.INGRESS}
     if Role.INGRESS not in cluster.optional_roles or _INGRESS.is_met(cluster) or not cluster.with_role(Role.INGRESS):
         return cluster

@@ -5,7 +5,6 @@ from __future__ import annotations
 from mesosctl.errors import Severity
 from mesosctl.inventory.server_certificates import chain_flaw, missing_issuer
 from mesosctl.model import Cluster, Role
-from mesosctl.model.distribution import Capability
 from mesosctl.settings.reader import SettingsReader
 from mesosctl.tasks.sections.ingress import LETS_ENCRYPT, Ingress
 
@@ -24,9 +23,6 @@ def _prerequisites(cluster: Cluster, settings: Ingress, reader: SettingsReader) 
     roles = ("hosts", cluster.with_role(Role.INGRESS)[0].name, "roles")
     if not cluster.with_role(Role.MARATHON):
         reader.complain(roles, "an ingress without Marathon: no host has the role marathon")
-    if not cluster.can(Capability.INGRESS):
-        message, expected = "the ingress needs the bundled runtime", "no host with the role ingress"
-        reader.complain(roles, message, expected=expected, involved=(("distribution",),))
     if settings.domains and not cluster.secure:
         message = "only a secured cluster has an authority that can issue a certificate for `domains`"
         reader.complain(("ingress", "domains"), message, expected="secure: true, or ingress.certificates")

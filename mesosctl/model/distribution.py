@@ -129,6 +129,9 @@ class Capability(Enum):
     USERS = auto()
     """Hashed logins with levels, and a login of its own for each agent."""
     SECRETS = auto()
+    """Secrets as variables of commands and pods."""
+    SECRET_FILES = auto()
+    DOCKER_SECRETS = auto()
     REGISTRY_LOGINS = auto()
     INGRESS = auto()
     NAMES = auto()
@@ -164,18 +167,26 @@ class Capability(Enum):
     """Masters without a fault domain accept agents that have one."""
     SET_ASIDE = auto()
     """Agents list the records that they cannot read."""
+    TLS_WITHOUT_SETUP = auto()
+    """Programs have modern ciphers and show no certificate as clients, and executors need none of their own."""
+    EXECUTOR_TOKENS = auto()
+    """An agent that issues tokens to executors accepts them without a further flag."""
+    ANY_CGROUP_VERSION = auto()
+    KNOWN_FLAGS = auto()
+    """mesosctl knows all flags of the masters, the agents and Marathon, and which of them have no effect."""
     MODULES = auto()
     IMAGES_AND_CNI = auto()
     """Mesos' own image provisioner and networks."""
 
 
 _OF_LIBMESOS = frozenset({Capability.MODULES, Capability.IMAGES_AND_CNI})
+_OF_BUNDLED_MARATHON = frozenset({Capability.JOBS, Capability.SECRETS, Capability.INGRESS})
 
 CAPABILITIES: Mapping[MesosKind | MarathonKind, frozenset[Capability]] = {
-    MesosKind.BUNDLED: frozenset(Capability) - _OF_LIBMESOS - {Capability.JOBS},
+    MesosKind.BUNDLED: frozenset(Capability) - _OF_LIBMESOS - _OF_BUNDLED_MARATHON,
     MesosKind.CLUSTERD: _OF_LIBMESOS | {Capability.DOCKER_ON_CGROUP_V2},
     MesosKind.APACHE: _OF_LIBMESOS,
-    MarathonKind.BUNDLED: frozenset({Capability.JOBS}),
+    MarathonKind.BUNDLED: _OF_BUNDLED_MARATHON,
     MarathonKind.APACHE: frozenset(),
 }
 """A cluster has those of its Mesos and those of its Marathon.

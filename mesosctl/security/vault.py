@@ -17,7 +17,7 @@ from urllib.parse import urlsplit
 
 from mesosctl.errors import MesosctlError, RefusedError
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Capability, MesosKind
+from mesosctl.model.distribution import Capability
 from mesosctl.model.private_files import state_folder, write_private
 from mesosctl.model.state import ClusterState
 from mesosctl.model.vault import (
@@ -181,7 +181,7 @@ def _is_agent_only(cluster: Cluster, host: Host) -> bool:
     if host.roles and not host.roles & SERVERS:  # for its node exporter
         return cluster.hardening.protect_monitoring
     flags = {**cluster.mesos.master.flags, **cluster.mesos.agent.flags}
-    needs_client = cluster.mesos_kind is not MesosKind.BUNDLED or any(
+    needs_client = not cluster.can(Capability.TLS_WITHOUT_SETUP) or any(
         name.startswith("LIBPROCESS_SSL_REQUIRE") for name in flags
     )
     return host.has(Role.AGENT) and not host.is_server and not needs_client

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from mesosctl.engine.lock_holder import UNLOCK
 from mesosctl.inspection.check import HostView
 from mesosctl.model import Role, SelinuxMode
-from mesosctl.model.distribution import MesosKind
+from mesosctl.model.distribution import Capability
 from mesosctl.problems import Problem
 from mesosctl.tasks import components, java, tools
 from mesosctl.tasks.docker import engine as docker
@@ -187,7 +187,7 @@ def _disk(view: HostView) -> Problem:
 
 def _cgroups(view: HostView) -> Problem:
     cgroup, agent = view.facts.cgroup, view.cluster.agent(view.host)
-    apache = view.host.has(Role.AGENT) and view.cluster.mesos_kind is not MesosKind.BUNDLED
+    apache = view.host.has(Role.AGENT) and not view.cluster.can(Capability.ANY_CGROUP_VERSION)
     without_cgroups = agent.containerizers == ("mesos",) and agent.flags.get("systemd_enable_support") == "false"
     is_clusterd = apache and clusterd.runs_on(view.cluster, view.facts)
     if is_clusterd and cgroup in ("v1", "hybrid"):

@@ -5,7 +5,6 @@ from __future__ import annotations
 from mesosctl.engine.step import Step
 from mesosctl.errors import RefusedError
 from mesosctl.model import Cluster, Role
-from mesosctl.model.distribution import Capability
 from mesosctl.model.secret_keys import FILE, SecretKeys, parse_keys
 from mesosctl.model.state import ClusterState
 from mesosctl.operations.access import secret_key_file
@@ -40,11 +39,6 @@ def of(contents: Contents) -> SecretKeys:
 def check(cluster: Cluster, data: Data) -> None:
     """Raises RefusedError if the restored apps could not get their secrets."""
     if trees.secrets(data) and not are_used(cluster) and "secret_keys" not in cluster.marathon.flags:
-        if not cluster.can(Capability.SECRETS):
-            raise RefusedError(
-                f"the backup has secrets, which a cluster with {cluster.mesos_kind.value} lacks; nothing was changed",
-                fix="restore it into a cluster with the bundled runtime",
-            )
         raise RefusedError(
             "the backup has secrets, which are turned off in this cluster; nothing was changed",
             fix="set marathon.secrets to true in the inventory, run mesosctl bootstrap, and then run this again",

@@ -130,6 +130,8 @@ def _lost_settings(cluster: Cluster, lacks: Collection[str]) -> Iterator[str]:
         )
     elif "serving" in lacks and cluster.with_role(Role.MONITORING) and cluster.with_role(Role.INGRESS):
         yield "the previous version lacks the metrics for the alerts AppNotServed and CertificateOrderFailed"
+    if "secrets" in lacks and cluster.marathon.secrets:
+        yield f"the previous version has no secrets with {cluster.mesos_kind.value}: tasks that need one will not start"
     if "container_proxy" in lacks and cluster.proxy.tools.containers:
         yield "the previous version lacks proxy.tools.containers: new Docker tasks will not get the proxy"
     if "task_limits" in lacks and cluster.tasks != TaskLimits():

@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2154
 # Prints reasons against restoring the files from before an upgrade. The head sets release (the link to the release
-# of Mesos in use), former_release (the copy of that link), zookeeper (where its tarball is unpacked) and features
-# (words NAME:MODULE).
+# of Mesos in use), former_release (the copy of that link), bundled and former_bundled (the same for the bundled
+# programs), zookeeper (where its tarball is unpacked) and features (words NAME:MODULE).
 
 # places FILE: the settings that say where data are and who votes on them. Returning to former ones would lose data.
 places() {
@@ -22,7 +22,7 @@ trust() {
 
 # is_new MODULE: whether the bundled runtime in use has this module, and the previous one does not.
 is_new() {
-	has_module "$release" "$1" && ! has_module "${release%/*}/$(readlink "$former_release")" "$1"
+	[ -L "$former_bundled" ] && has_module "$bundled" "$1" && ! has_module "${bundled%/*}/$(readlink "$former_bundled")" "$1"
 }
 
 # has_module RELEASE MODULE. Before 0.5, the modules of shared/ lay directly in the package.

@@ -21,11 +21,12 @@ from mesosctl.errors import RefusedError
 from mesosctl.facts import Facts
 from mesosctl.facts.answer import PrintedValues
 from mesosctl.model import Cluster, Host, Role
+from mesosctl.model.distribution import MesosKind
 from mesosctl.operations.upgrade.package_versions import SOFTWARE, HostPackages, Versions, look, turn
 from mesosctl.resources.program import STATE_DIR
 from mesosctl.resources.types import Command, File, FileReverted, Packages, Resource, Service
 from mesosctl.tasks import Effect, Stage, components, former_version
-from mesosctl.tasks.mesos.package import CURRENT, links
+from mesosctl.tasks.mesos.package import CURRENT, bundled_release, links
 from mesosctl.tasks.mesos.python import runs_mesos
 from mesosctl.tasks.mesos.releases import FORMER_LINK, outdated
 from mesosctl.tasks.monitoring.configuration import FOLDER as PROMETHEUS_FOLDER
@@ -61,6 +62,7 @@ FEATURES = {
     "hostnames": "runtime/marathon/core/resident_containers.py",
     "moves": "shared/marathon_model/answers/residents.py",
     "resizing": "shared/marathon_model/volume_changes.py",
+    "beside_apache": "shared/marathon_model/apache_mesos.py",
 }
 """What a previous version may lack, each with a module of the releases that have it."""
 
@@ -271,9 +273,19 @@ def former(run: Run) -> Former:
     features = " ".join(f"{feature}:{module}" for feature, module in FEATURES.items())
     head = script(
         "operations/upgrade/rollback.sh",
-        {"release": CURRENT, "former_release": FORMER_LINK, "zookeeper": zookeeper_package.HOME, "features": features},
+        {
+            "release": CURRENT,
+            "former_release": FORMER_LINK,
+            "bundled": bundled_release(run.cluster),
+            "former_bundled": former_version.kept_copy(bundled_release(run.cluster)),
+            "zookeeper": zookeeper_package.HOME,
+            "features": features,
+        },
     )
     answers = ask(run, "former version", lambda host: head)
+    lacks = {feature for answer in answers.values() for feature in answer.all("lacks")}
+    if "beside_apache" in lacks and run.cluster.mesos_kind is not MesosKind.BUNDLED:
+        lacks |= {"ingress", "secrets"}  # it had both, but only with the bundled agents
     return Former(
         releases={name: answer.first("kept") for name, answer in answers.items() if answer.all("kept")},
         zookeepers={name: answer.first("zookeeper") for name, answer in answers.items() if answer.all("zookeeper")},
@@ -281,7 +293,7 @@ def former(run: Run) -> Former:
         obstacles=[f"{name}: {reason}" for name, answer in answers.items() for reason in _obstacles(answer)],
         complete=[name for name, answer in answers.items() if answer.all("complete")],
         implicit=[name for name, answer in answers.items() if answer.first("complete") == IMPLICIT],
-        lacks={feature for answer in answers.values() for feature in answer.all("lacks")},
+        lacks=lacks,
         without_trash=[
             name
             for name, answer in answers.items()

@@ -6,7 +6,7 @@ IDS = (
     declare(
         IdKind.REFUSAL,
         "ingress-system",
-        meaning="The host lacks systemd, or its HAProxy is older than 2.4.",
+        meaning="The host lacks systemd, or its HAProxy is older than 2.4, or the cluster runs your own Marathon.",
         advice="Remove the role `ingress` from the host, or give it to another.",
     ),
     declare(

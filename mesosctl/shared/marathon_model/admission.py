@@ -15,6 +15,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from mesosctl.shared.limits import ServerLimits
+from mesosctl.shared.marathon_model.apache_mesos import undelivered_secrets
 from mesosctl.shared.marathon_model.app import App, EnvSecret
 from mesosctl.shared.marathon_model.errors import InvalidJson, ValidationError, Violation
 from mesosctl.shared.marathon_model.field_table import (
@@ -29,7 +30,7 @@ from mesosctl.shared.marathon_model.field_table import (
 from mesosctl.shared.marathon_model.group import RunSpec
 from mesosctl.shared.marathon_model.output import app_json, pod_json
 from mesosctl.shared.marathon_model.pod import Pod
-from mesosctl.shared.marathon_model.secrets import SECRETS_OFF, SECRETS_UNSUPPORTED, secret_violations
+from mesosctl.shared.marathon_model.secrets import SECRETS_OFF, secret_violations
 from mesosctl.shared.marathon_model.stated_strategy import with_strategy_noted
 from mesosctl.shared.marathon_model.validation import validate
 from mesosctl.shared.marathon_model.validation_limits import excess
@@ -233,7 +234,9 @@ def _empty(value: object, depth: int = 0) -> bool:
 
 def _impossible(spec: RunSpec, setup: Setup) -> Iterator[Violation]:
     if spec.secrets and not setup.secrets:
-        yield Violation("/secrets", SECRETS_UNSUPPORTED if setup.apache_mesos else SECRETS_OFF)
+        yield Violation("/secrets", SECRETS_OFF)
+    if setup.secrets and setup.apache_mesos:
+        yield from undelivered_secrets(spec)
     yield from secret_violations(spec)
     yield from _unusable_texts(spec)
     yield from _labels(spec.labels, "/labels")

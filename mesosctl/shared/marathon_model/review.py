@@ -15,6 +15,7 @@ from typing import Any
 from msgspec.structs import replace
 
 from mesosctl.shared.marathon_model.answers.verdict import Action, Code, Consequences, Finding, Verdict
+from mesosctl.shared.marathon_model.apache_mesos import unserved_names
 from mesosctl.shared.marathon_model.consequences import ClusterServices, action_of, consequences
 from mesosctl.shared.marathon_model.edits import Edit, TreeDraft
 from mesosctl.shared.marathon_model.errors import ModelError
@@ -28,7 +29,6 @@ from mesosctl.shared.marathon_model.mistakes.labels import (
     hidden_paths,
     ingress_labels,
     unshared_tasks,
-    unsupported_vips,
     vips,
 )
 from mesosctl.shared.marathon_model.mistakes.notice import Notice
@@ -126,7 +126,7 @@ class ChangeReview:
                 unshared_tasks(spec, root) if self._services.ingress else (),
                 hidden_paths(spec, root, self._services.ingress) if self._services.ingress else (),
                 vips(spec, has_names=self._services.has_names),
-                () if self._services.can_have_names else unsupported_vips(spec),
+                () if self._services.can_have_names else unserved_names(spec),
                 dangling(spec, root),
             )
             yield from chain.from_iterable(islice(check, MOST_FINDINGS) for check in checks)

@@ -19,7 +19,6 @@ from mesosctl.shared.marathon_model.pod import Pod
 MAX_SECRET_BYTES = 64 * 1024
 """Every launch carries the value, and it fits into a variable."""
 SECRETS_OFF = "secrets are turned off; set marathon.secrets to true in the inventory, then run: mesosctl bootstrap"
-SECRETS_UNSUPPORTED = "secrets are turned off; marathon.secrets turns them on, but not with Apache Mesos or Clusterd"
 _LONGEST_NAME = 255
 _LAST_PART = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]*")
 _OUTPUT = re.compile(r"std(out|err)([./]|$)")

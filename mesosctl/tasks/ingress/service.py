@@ -23,7 +23,8 @@ from mesosctl.tasks.common import endpoint
 from mesosctl.tasks.ingress import acme
 from mesosctl.tasks.local_http import get
 from mesosctl.tasks.mesos import logins
-from mesosctl.tasks.mesos.package import CURRENT
+from mesosctl.tasks.mesos.package import bundled_release
+from mesosctl.tasks.mesos.python import has_own_marathon
 from mesosctl.tasks.proxy_url import environment
 from mesosctl.tasks.sections.ingress import Ingress
 from mesosctl.templates import render
@@ -35,8 +36,7 @@ UNIT = f"/etc/systemd/system/{SERVICE}.service"
 FOLDER, RUN_DIR = f"/etc/{SERVICE}", f"/run/{SERVICE}"
 SETTINGS_FILE, STATUS_FILE = f"{FOLDER}/settings.json", f"{RUN_DIR}/status.json"
 IDENTITY_FILE, POLICY_FILE = f"{FOLDER}/identity.json", f"{FOLDER}/policy.json"
-PROGRAM = f"{CURRENT}/{runtime_programs.INGRESS.path}"
-PROBE = f"{PROGRAM} {SETTINGS_FILE} --probe"
+PROBE = f"$(sed -n 's/^ExecStart=//p' {UNIT}) --probe"
 """A sh command that sends a request for each host name to a task, and prints the results as JSON."""
 DATA_ENTRIES = ("routes.json", ".routes.json.new", "acme/")
 _OLDEST = {"debian": 12, "ubuntu": 22, "redhat": 9}
@@ -58,7 +58,7 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     chains, data_dir = certificates(cluster, host), cluster.settings(Ingress).data_dir
     plain_files = {IDENTITY_FILE: _identity(cluster, host), POLICY_FILE: _policy(cluster)}
     secret_files = {**chains, SETTINGS_FILE: _settings(cluster, host, list(chains))}
-    unit = IngressUnit(cluster.name, PROGRAM, SETTINGS_FILE)
+    unit = IngressUnit(cluster.name, f"{bundled_release(cluster)}/{runtime_programs.INGRESS.path}", SETTINGS_FILE)
     ready = f"[ -f {STATUS_FILE} ] && {answers(cluster)}"
     return [
         *haproxy_package(cluster, facts, *acme.packages(cluster)),
@@ -175,4 +175,11 @@ def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:
             (host.name,),
             "the ingress needs systemd and HAProxy 2.4: Debian 12, Ubuntu 22.04, RHEL 9 or later",
             "remove the role ingress from this host",
+        )
+    if has_own_marathon(cluster, host, facts) and cluster.with_role(Role.INGRESS):
+        yield Problem(
+            "ingress-system",
+            (host.name,),
+            f"the ingress needs the Marathon that mesosctl installs, and {cluster.marathon.home} has another one",
+            "remove the role ingress from all hosts",
         )

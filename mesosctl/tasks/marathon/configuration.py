@@ -28,7 +28,7 @@ from mesosctl.tasks.mesos.configuration import (
     login_flags,
     marathon_logins,
 )
-from mesosctl.tasks.mesos.python import runs_bundled
+from mesosctl.tasks.mesos.python import has_own_marathon, runs_bundled
 from mesosctl.tasks.zookeeper import tls as zookeeper_tls
 from mesosctl.templates import render
 from mesosctl.templates.filters import sh
@@ -77,6 +77,8 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return [ServiceRemoved(name=NAME, manager=facts.init), *gone, *secret_keys.resources(cluster, host, facts)]
     flags = task_user.marathon_flags(cluster, bundled=runs_bundled(cluster, host, facts))
     flags |= limit_flags(cluster.marathon.limits) | marathon_flags(cluster, host)
+    if has_own_marathon(cluster, host, facts) and "secret_keys" not in cluster.marathon.flags:
+        flags.pop("secret_keys", None)  # it would not start with a flag that it lacks
     variables = mesos_security.variables(cluster, configuration_directory(cluster))
     if runs_bundled(cluster, host, facts):  # also with Apache Mesos
         variables |= zookeeper_tls.client_variables(cluster)

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import Capability
 from mesosctl.model.secret_keys import FILE, format_keys, merge_keys
 from mesosctl.resources.types import File, FileReverted, Resource
 from mesosctl.tasks.common import configuration_directory
 
 
 def are_used(cluster: Cluster) -> bool:
-    """Other distributions of Mesos are not known to keep values out of their answers."""
-    return cluster.marathon.secrets and cluster.can(Capability.SECRETS)
+    return cluster.marathon.secrets
 
 
 def flags(cluster: Cluster) -> dict[str, str]:

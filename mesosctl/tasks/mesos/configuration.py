@@ -15,7 +15,7 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Capability, Clusterd, MesosKind, MesosTarball
+from mesosctl.model.distribution import Capability, Clusterd, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
 from mesosctl.tasks import runtime_programs
@@ -253,7 +253,7 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
     if isinstance(cluster.distribution, Clusterd):
         return {"systemd_enable_support": "false"}  # as its maker runs it; the unit's KillMode keeps the executors
-    if cluster.mesos_kind is not MesosKind.BUNDLED:
+    if not cluster.can(Capability.TASK_LIMITS):
         return {}
     return {
         "volume_retention": cluster.volume_retention or "",
@@ -266,7 +266,7 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
 
 def _agent_security_flags(cluster: Cluster, host: Host) -> dict[str, str]:
     security = mesos_security.agent_flags(cluster, configuration_directory(cluster))
-    if "jwt_secret_key" in security and cluster.mesos_kind is not MesosKind.BUNDLED:
+    if "jwt_secret_key" in security and not cluster.can(Capability.EXECUTOR_TOKENS):
         security["http_authenticators"] = "basic,jwt"  # Apache's agent refuses the tokens of executors otherwise
     security |= executor_tls.agent_flags(cluster, host, configuration_directory(cluster))
     return security

@@ -11,7 +11,7 @@ import json
 from collections.abc import Mapping
 
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import MesosKind
+from mesosctl.model.distribution import Capability
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos.security import CIPHERS
@@ -94,4 +94,4 @@ def files(cluster: Cluster, host: Host, directory: str) -> list[Resource]:
 
 
 def _needed(cluster: Cluster) -> bool:
-    return cluster.mesos_kind is not MesosKind.BUNDLED and cluster.mesos.tls is not None
+    return not cluster.can(Capability.TLS_WITHOUT_SETUP) and cluster.mesos.tls is not None

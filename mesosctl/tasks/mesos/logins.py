@@ -1,7 +1,8 @@
 """The logins that each master, agent and Marathon of a secured cluster accepts: the files of `--logins`.
 
 They hold only hashes, and the programs read them again when they change. So adding or revoking a login restarts
-nothing. Only the bundled runtime has them; docs/access.md describes the rights of each kind.
+nothing. Beside Apache Mesos only Marathon has them, so that an ingress need not know its administrator's password.
+docs/access.md describes the rights of each kind.
 """
 
 from __future__ import annotations
@@ -36,7 +37,10 @@ def are_used(cluster: Cluster) -> bool:
 
 def flags(cluster: Cluster, role: Role) -> dict[str, str]:
     """The flag that names the file of a role's program. A Marathon that requires no password yet has none."""
-    if not are_used(cluster) or (role is Role.MARATHON and "http_credentials" not in cluster.marathon.flags):
+    serves_ingress = role is Role.MARATHON and cluster.vault is not None and bool(cluster.with_role(Role.INGRESS))
+    if not (are_used(cluster) or serves_ingress) or (
+        role is Role.MARATHON and "http_credentials" not in cluster.marathon.flags
+    ):
         return {}
     return {"logins": _path(cluster, role)}
 

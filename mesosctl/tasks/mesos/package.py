@@ -32,7 +32,7 @@ TITLE = "Mesos' programs"
 HOME = "/opt/mesos"
 CURRENT = f"{HOME}/current"
 MARATHON_RELEASE = f"{HOME}/marathon"
-"""Link to the bundled release whose Marathon runs with Apache Mesos."""
+"""Link to the bundled release whose Marathon and ingress run with Apache Mesos."""
 SOURCES = "/etc/apt/sources.list.d/mesos.list"
 REPO = "/etc/yum.repos.d/mesos.repo"
 LINKER = "/etc/ld.so.conf.d/mesos.conf"
@@ -50,6 +50,11 @@ wanted() {{
 """
 _NO_SCRIPTS = " | grep -vxE 'sbin/mesos-(daemon|start-[a-z]+|stop-[a-z]+)[.]sh'"
 """For a release whose start and stop scripts are replaced."""
+_LINKED_LIBRARIES = """
+	for item in lib/*.so*; do
+		case $item in lib/libmesos*) ;; *) [ ! {prefix}/"$item" -ef "$item" ] || echo "$item" ;; esac
+	done"""
+"""Keeps the links that `_SUPPLY` has made."""
 _PLACED = """\
 placed() {{
 	cd {prefix}/ 2>/dev/null || return 0
@@ -65,11 +70,24 @@ _REFRESH = """\
 """Finds libmesos.so: the linker searches its cache, not the folders."""
 _MISSING = """\
 lacking() {{
-	ldd {prefix}/lib/libmesos.so {prefix}/sbin/mesos-agent {prefix}/sbin/mesos-master 2>/dev/null |
+	ldd {prefix}/lib/libmesos.so {prefix}/sbin/mesos-agent {prefix}/sbin/mesos-master \\
+		{prefix}/libexec/mesos/mesos-* 2>/dev/null |
 		sed -n -e 's/^[[:space:]]*\\(.*\\) => not found.*/\\1/p' -e "s/.*: version .\\(.*\\)' not found.*/\\1/p" |
 		sort -u | tr '\\n' ' '
 }}
 """
+_SUPPLY = """\
+supply() {{
+	for name in $(lacking); do
+		[ -e {source}/lib/"$name" ] && parents {prefix}/lib/"$name" &&
+			ln -s {source}/lib/"$name" {prefix}/lib/"$name" && return 0
+	done
+	return 1
+}}
+while ldconfig && supply; do :; done
+"""
+"""Links the libraries that a tarball brings, each of which may need another. Only those that the system lacks: any
+other would replace the system's for all programs of the host."""
 _PLACE = """\
 wanted | while read -r item; do
 	path={prefix}/$item
@@ -127,6 +145,16 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     ]
 
 
+def bundled_release(cluster: Cluster) -> str:
+    """The link to the release that the cluster's bundled programs run from."""
+    return MARATHON_RELEASE if _has_apache_programs(cluster) else CURRENT
+
+
+def _has_apache_programs(cluster: Cluster) -> bool:
+    source = cluster.distribution
+    return runtime_of(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
+
+
 def _linker_path(cluster: Cluster) -> Resource:
     if isinstance(cluster.distribution, MesosTarball):
         return File(path=LINKER, content=f"{cluster.mesos.prefix}/lib\n")
@@ -153,14 +181,16 @@ def _prerequisites(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Packa
 
 
 def _releases(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
-    """The release in use, and the bundled one beside it if only Marathon runs from that."""
+    """The release in use, and the bundled one beside it if only Marathon and the ingress run from that."""
     source, services = cluster.distribution, runtime_programs.services_of(host)
     platform = platform_of(host, facts) if runs_bundled(cluster, host, facts) else None
     bundled = cluster.bundles.get(platform) if platform else None
     if source == "bundled":
         return _release(bundled, CURRENT, services) if bundled else []
 
-    for_marathon = _release(bundled, MARATHON_RELEASE, ("marathon",)) if bundled else []
+    programs = (runtime_programs.MARATHON, runtime_programs.INGRESS)
+    beside = tuple(program.service for program in programs if host.has(program.role))
+    for_marathon = _release(bundled, MARATHON_RELEASE, beside) if bundled else []
     if isinstance(source, MesosTarball):
         tarball = Bundle(archive_file(cluster, source.file), source.sha256, source.version)
         return [*_release(tarball, CURRENT, services), *for_marathon]
@@ -178,14 +208,14 @@ def links(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
         return []
     source, home = cluster.distribution, cluster.marathon.home
     released = source == "bundled" or isinstance(source, MesosTarball)
-    apache = runtime_of(cluster, source) == APACHE if isinstance(source, MesosTarball) else source != "bundled"
+    apache = _has_apache_programs(cluster)
     prefix = cluster.mesos.prefix
     programs = _links(MESOS, prefix, released=released, some=released, apache=apache)
     if apache:
         desired: list[Resource] = [programs, sbin.linked(prefix), _libraries(prefix), *start_scripts.installed(prefix)]
     else:
         desired = [*start_scripts.undone(prefix), programs]  # those for Apache's programs would be in the way
-    if source != "bundled" and runs_bundled(cluster, host, facts):
+    if apache and host.has(Role.MARATHON) and runs_bundled(cluster, host, facts):
         desired.append(_links(MARATHON_ALONE, home, released=True, some=True))
     elif host.has(Role.MARATHON):
         desired.append(_links(MARATHON, home, released=released, some=source == "bundled"))
@@ -211,7 +241,7 @@ def _links(part: ReleasePart, prefix: str, *, released: bool, some: bool, apache
             prefix=sh(prefix),
             items=part.items,
             folders=part.folders,
-            others=_NO_SCRIPTS if apache else "",
+            others=_NO_SCRIPTS + _LINKED_LIBRARIES.format(prefix=sh(prefix)) if apache else "",
         )
 
     exist = ' && [ -n "$(placed)" ]' if some else ""
@@ -227,10 +257,11 @@ def _links(part: ReleasePart, prefix: str, *, released: bool, some: bool, apache
 def _libraries(prefix: str) -> Command:
     """Fails with the names of all missing libraries, before a service is started."""
     missing = _MISSING.format(prefix=sh(prefix))
+    supply = _SUPPLY.format(prefix=sh(prefix), source=CURRENT)
     return Command(
         name="libraries of Mesos",
         check=f'{missing}[ -z "$(lacking)" ]',
-        apply=f'{missing}ldconfig\n[ -n "$(lacking)" ] || exit 0\n'
+        apply=f'{missing}{supply}[ -n "$(lacking)" ] || exit 0\n'
         'echo "Mesos needs libraries that this system lacks: $(lacking)"\n'
         'echo "install the packages that have them; if GLIBC_… is among them, build Mesos on this system"\nexit 1',
     )

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
-from mesosctl.model.distribution import MesosTarball, Platform
+from mesosctl.model.distribution import MesosKind, MesosTarball, Platform
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.mesos.tarball import BUNDLED, runtime_of
 
@@ -34,14 +34,20 @@ def runs_mesos(host: Host) -> bool:
 
 
 def runs_bundled(cluster: Cluster, host: Host, facts: Facts) -> bool:
-    """Whether a host runs programs of the bundled runtime. Its Marathon belongs to every distribution, unless
-    `marathon.home` has another one."""
+    """Whether a host runs programs of the bundled runtime. Its Marathon and its ingress belong to every
+    distribution."""
     source = cluster.distribution
     if source == "bundled":
         return runs_mesos(host)
     if isinstance(source, MesosTarball) and runtime_of(cluster, source) == BUNDLED:
         return False
-    return host.has(Role.MARATHON) and not facts.mesos.present.get("marathon")
+    return bool(host.roles & {Role.MARATHON, Role.INGRESS}) and not has_own_marathon(cluster, host, facts)
+
+
+def has_own_marathon(cluster: Cluster, host: Host, facts: Facts) -> bool:
+    """Whether a host runs a Marathon that the operator has put into `marathon.home`."""
+    may_have_one = cluster.mesos_kind is not MesosKind.BUNDLED and host.has(Role.MARATHON)
+    return may_have_one and bool(facts.mesos.present.get("marathon"))
 
 
 def python_of(facts: Facts) -> Python | None:

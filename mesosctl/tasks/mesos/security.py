@@ -12,7 +12,7 @@ from collections.abc import Mapping
 
 from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
-from mesosctl.model.distribution import Capability, MesosKind
+from mesosctl.model.distribution import Capability
 from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, Vault, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
@@ -189,7 +189,7 @@ def variables(cluster: Cluster, directory: str) -> dict[str, str]:
         "LIBPROCESS_SSL_CERT_FILE": f"{directory}/certificate.pem",
         "LIBPROCESS_SSL_KEY_FILE": f"{directory}/key.pem",
         **({DOWNGRADE: "true"} if cluster.moving else {}),
-        **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if cluster.mesos_kind is not MesosKind.BUNDLED else {}),
+        **({"LIBPROCESS_SSL_CIPHERS": CIPHERS} if not cluster.can(Capability.TLS_WITHOUT_SETUP) else {}),
         **(zookeeper_tls.client_variables(cluster) if cluster.can(Capability.ZOOKEEPER_TLS) else {}),
     }
     if logins.are_used(cluster):

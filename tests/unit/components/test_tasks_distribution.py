@@ -249,6 +249,29 @@ def test_all_missing_libraries_are_named_at_once(missing: list[str], tmp_path: P
     assert " ".join(sorted(missing)) in said.stdout
 
 
+def test_a_tarball_supplies_only_the_libraries_that_the_system_lacks(tmp_path: Path) -> None:
+    release, prefix = tmp_path / "release", tmp_path / "prefix"
+    for folder in (release, prefix):
+        (folder / "lib").mkdir(parents=True)
+    for name in ("libmesos.so", "libssl.so.1", "libcrypto.so.1", "libz.so.1"):
+        (release / "lib" / name).touch()
+    system = f"""ldconfig() {{ :; }}; parents() {{ :; }}
+    ldd() {{
+        for name in libssl.so.1 libcrypto.so.1; do
+            [ -e {prefix}/lib/$name ] || {{ echo "$name => not found"; return; }}
+        done
+    }}
+    """
+    tarball = MesosTarball("mesos.tar.gz", "a" * 64)
+    cluster = replace(CLUSTER, distribution=tarball, mesos=replace(CLUSTER.mesos, prefix=str(prefix)))
+    links, _, libraries, *_ = mesos_package.links(cluster, AGENT, DEBIAN)
+    assert isinstance(links, Command)
+    assert isinstance(libraries, Command)
+    for script in (links.apply, libraries.apply, links.check, libraries.check):
+        subprocess.run(["sh", "-c", system + script.replace(mesos_package.CURRENT, str(release))], check=True)
+    assert {path.name for path in (prefix / "lib").iterdir()} == {"libmesos.so", "libssl.so.1", "libcrypto.so.1"}
+
+
 class TestMarathonBesideApacheMesos:
     HOST = Host(name="m", address="10.0.0.2", roles=frozenset({Role.MARATHON}))
     BUNDLE = Bundle(Path("ours.tar.gz"), "c" * 64, "1.0")

@@ -62,7 +62,7 @@ def test_the_first_edition_keeps_its_reasons_to_leave_a_default_out():
         "tasks.process_limit": (BUNDLED,),
         "tasks.check_ports": (BUNDLED,),
         "names.enabled": NAMES,
-        "marathon.secrets": (BUNDLED,),
+        "marathon.secrets": ("this distribution gets that only if the inventory sets it",),
         "marathon.flags.mesos_authentication_principal": ("mesos.authentication.marathon sets another principal",),
         "marathon.flags.enable_features": (BUNDLED,),
     }

@@ -110,7 +110,6 @@ def test_other_distributions_leave_out_what_they_lack_but_stay_secured(distribut
 def test_explicit_settings_that_a_distribution_lacks_are_reported() -> None:
     text = "masters: m\nagents: a\ningress: [m]\ntasks: {log_size: 1MB}\ndistribution: clusterd\n"
     assert [problem.message for problem in read_bytes(text.encode(), Path("inventory.yaml")).problems] == [
-        "the ingress needs the bundled runtime",
         "`tasks` has no effect: only the bundled agent has these settings",
     ]
 

@@ -21,6 +21,8 @@ PHRASES = {
     "[jobs]": Capability.JOBS,
     "[users]": Capability.USERS,
     "[secrets]": Capability.SECRETS,
+    "secrets as files": Capability.SECRET_FILES,
+    "secrets in Docker": Capability.DOCKER_SECRETS,
     "registry logins": Capability.REGISTRY_LOGINS,
     "[ingress]": Capability.INGRESS,
     "names and VIPs": Capability.NAMES,

@@ -39,7 +39,6 @@ from mesosctl.shared.marathon_model import (
 )
 from mesosctl.shared.marathon_model.answers.secrets import PATH, PreviousValue, SecretList, SecretStatus, SecretUpdate
 from mesosctl.shared.marathon_model.field_table import TOTAL_SECRETS
-from mesosctl.shared.marathon_model.secrets import SECRETS_UNSUPPORTED
 from mesosctl.shared.marathon_model.validation_limits import room_for_one_more
 
 
@@ -67,7 +66,7 @@ class SecretRoutes:
     async def index(self, request: web.Request) -> web.Response:
         login, sealed = limited_login(request), self._context.marathon.secrets.sealed
         if not self._context.setup.secrets:
-            raise ApiError(422, SECRETS_UNSUPPORTED if self._context.flags.apache_mesos else SECRETS_OFF)
+            raise ApiError(422, SECRETS_OFF)
         names = sorted(name for name in sealed if login is None or login.covers(secret_group(name)))
         uses = self._uses()
         return answer(request, SecretList(tuple(self._status(name, uses[name]) for name in names)))

@@ -24,7 +24,7 @@ from mesosctl.shared.marathon_model.ingress import (
 )
 from mesosctl.shared.marathon_model.mistakes.notice import Notice, did_you_mean
 from mesosctl.shared.marathon_model.mistakes.vocabulary import closest
-from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_faults, vip_labels
+from mesosctl.shared.marathon_model.names import port_field, ports_of, vip_faults
 
 _OF_MARATHON_LB = re.compile(
     r"HAPROXY_[0-9]+_(SSL_CERT|BIND_(ADDR|OPTIONS)|USERLIST_HEAD|(HTTPS?_)?(GROUPED_)?(FRONTEND|BACKEND)_\w+)"
@@ -110,13 +110,6 @@ def _hidden_url(route: IngressRoute, other: IngressRoute) -> str | None:
     folders = tuple(f"{path.rstrip('/')}/" for path in route.paths or ["/"])
     hidden = (path for path in other.paths if f"{path}/".startswith(folders))
     return next((host + path for path in hidden for host in other.hosts if host in route.hosts), None)
-
-
-def unsupported_vips(spec: RunSpec) -> Iterator[Notice]:
-    """Warnings for a cluster that cannot have VIPs. They are no mistakes, because another program may serve them."""
-    for vip in vip_labels(spec)[0]:
-        message = f"the VIP {vip.path}:{vip.port} will not be served, because VIPs need the bundled runtime"
-        yield Notice(Code.NO_EFFECT, f"{port_field(spec, vip.port_index)}/labels", message)
 
 
 def vips(spec: RunSpec, *, has_names: bool) -> Iterator[Notice]:
