@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from mesosctl.facts import Facts
 from mesosctl.model import Authentication, Cluster, Host, Role, Secret
 from mesosctl.model.distribution import Capability
-from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, Vault, agent_principal
+from mesosctl.model.vault import AGENT, MARATHON, METRICS, OPERATOR, agent_principal
 from mesosctl.resources.types import Command, FileReverted, Resource
 from mesosctl.tasks.common import is_address
 from mesosctl.tasks.mesos import acls, logins
@@ -73,7 +73,7 @@ def _of_master(cluster: Cluster, granted: Authentication) -> dict[str, str]:
     credentials, vault = {**_operators(granted), **granted.credentials}, cluster.vault
     if logins.agents_have_own(cluster):
         del credentials[AGENT]  # it is one of the logins, where it can end without a restart
-    contents = {"credentials": _several(credentials, vault)}
+    contents = {"credentials": _several(cluster, credentials)}
     if vault and logins.are_used(cluster):
         generations = [
             {"seed": generation.seed, AGENT: generation.passwords[AGENT]} for generation in vault.generations
@@ -92,9 +92,7 @@ def _of_agent(cluster: Cluster, granted: Authentication, host: Host) -> dict[str
     if granted.operators != "none":
         # With logins, the host reads its own agent's metrics with a password that is valid for that nowhere else.
         own = [{"principal": METRICS, "secret": password} for password in passwords]
-        contents["http_credentials"] = (
-            _listing(own) if own else _several(logins.admins_of_agents(cluster), cluster.vault)
-        )
+        contents["http_credentials"] = _listing(own) if own else _several(cluster, logins.admins_of_agents(cluster))
     return contents
 
 
@@ -110,8 +108,10 @@ def operator(cluster: Cluster) -> tuple[str, Secret] | None:
     return next(iter(_operators(granted).items()), None) if granted else None
 
 
-def _several(credentials: Mapping[str, Secret], vault: Vault | None) -> str:
-    """The secrets of a principal: during a rotation the old and the new one."""
+def _several(cluster: Cluster, credentials: Mapping[str, Secret]) -> str:
+    """The secrets of a principal: during a rotation the old and the new one. Apache Mesos would accept only the last,
+    so it gets the one in use."""
+    vault = cluster.vault if cluster.can(Capability.TWO_PASSWORDS) else None
     entries = [_one(*credential) for credential in credentials.items()]
     for generation in vault.generations[1:] if vault else ():
         # In a fixed order: a vault that was read from the masters must give the same file.
