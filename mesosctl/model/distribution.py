@@ -42,6 +42,10 @@ class MesosTarball:
         name = re.sub(r"\.(tar(\.\w+)?|tgz)$", "", self.tarball.rpartition("/")[2])
         return re.sub(r"[^A-Za-z0-9._-]+", "-", name)
 
+    @property
+    def is_clusterd(self) -> bool:
+        return "clusterd" in self.version.lower()
+
 
 @frozen()
 class MesosPackages:
@@ -201,5 +205,5 @@ def mesos_kind_of(distribution: str | MesosTarball | MesosPackages) -> MesosKind
     """The programs that a distribution stands for. Unknown ones count as Apache's, which can do least."""
     if distribution == "bundled":
         return MesosKind.BUNDLED
-    is_clusterd = isinstance(distribution, MesosPackages) and distribution.is_clusterd
+    is_clusterd = not isinstance(distribution, str) and distribution.is_clusterd
     return MesosKind.CLUSTERD if is_clusterd else MesosKind.APACHE

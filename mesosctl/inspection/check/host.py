@@ -196,6 +196,12 @@ def _cgroups(view: HostView) -> Problem:
             f"the control groups are {cgroup}, and Clusterd requires cgroup v2 since its release 0.6.0",
             "boot with the kernel argument systemd.unified_cgroup_hierarchy=1, unless your release supports cgroup v1",
         )
+    if is_clusterd and (missing := clusterd.missing_flags(view.cluster, view.host)):
+        return view.warning(
+            "cgroups",
+            f"Clusterd's agent or its Docker tasks fail with the defaults of {', '.join(missing)}",
+            "set `distribution: {name: clusterd, mirror: none}`, which sets these flags",
+        )
     if cgroup == "v2" and apache and not is_clusterd and not without_cgroups:
         return view.error(
             "cgroups",

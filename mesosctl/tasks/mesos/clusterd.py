@@ -5,14 +5,23 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mesosctl.facts import Facts
-from mesosctl.model import Cluster, Host
+from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Clusterd, MesosKind, MesosPackages
 from mesosctl.problems import Problem
+from mesosctl.resources.types import Directory
 
 SYSTEMS = {"debian": ("11", "12"), "ubuntu": ("22.04", "24.04")}
 """The releases with apt for which Clusterd's build declares dependencies."""
 _WITHOUT_NSS = ("debian", "13"), ("ubuntu", "24.04"), ("ubuntu", "26.04")
 """Releases that no longer have curl's library for NSS."""
+
+_FLAGS = {"systemd_enable_support": "false"}
+"""Otherwise the agent looks for systemd's hierarchy of cgroup v1, and exits. The unit keeps the executors alive."""
+_NO_NETWORKS = "/etc/mesos-cni"
+_DOCKER_FLAGS = {"network_cni_config_dir": _NO_NETWORKS, "network_cni_plugins_dir": _NO_NETWORKS}
+"""The Docker executor reads both without checking that they are set, which aborts it."""
+_CONTROLLERS = {"cpu": "cpu", "cpuset": "cpuset", "hugetlb": "hugetlb", "io": "io", "mem": "memory", "pids": "pids"}
+"""The kernel's controller for each isolator."""
 
 
 def packages_for(source: MesosPackages, facts: Facts) -> MesosPackages:
@@ -38,19 +47,43 @@ def libraries(facts: Facts) -> tuple[str, ...]:
 
 
 def runs_on(cluster: Cluster, facts: Facts) -> bool:
-    """Whether a host's Mesos is or will be Clusterd. Only the package tells: the programs say Mesos 1.11.0."""
-    source = cluster.distribution
-    return source.is_clusterd if isinstance(source, MesosPackages) else source == "preinstalled" and facts.clusterd
+    """Whether a host's Mesos is or will be Clusterd. Only names tell: the programs say Mesos 1.11.0."""
+    return cluster.mesos_kind is MesosKind.CLUSTERD or (cluster.distribution == "preinstalled" and facts.clusterd)
 
 
 def control_group(cluster: Cluster, host: Host) -> str:
-    """The control group without which Clusterd's agent aborts at its first task outside Docker; "" for other agents.
+    """The control group without which Clusterd's agent aborts at its first task outside Docker; "" for our own agent.
 
-    The agent creates it only with `agent_subsystems`, which would also move it out of its unit's group.
+    Any other may be Clusterd, and an empty group harms none. The agent creates it only with `agent_subsystems`, which
+    would also move it out of its unit's group.
     """
-    if cluster.mesos_kind is not MesosKind.CLUSTERD:
+    if cluster.mesos_kind is MesosKind.BUNDLED:
         return ""
     return f"/sys/fs/cgroup/{cluster.agent(host).flags.get('cgroups_root', 'mesos').strip('/')}"
+
+
+def controllers(cluster: Cluster, host: Host) -> str:
+    """What the agent's isolators need in `cgroup.subtree_control` of that group. It enables them only further down."""
+    isolators = cluster.agent(host).flags.get("isolation", "").split(",")
+    needed = (name for isolator, name in _CONTROLLERS.items() if {f"cgroups/{isolator}", "cgroups/all"} & {*isolators})
+    return " ".join(f"+{name}" for name in needed)
+
+
+def agent_flags(cluster: Cluster) -> dict[str, str]:
+    """The flags whose defaults do not work; none unless the inventory names Clusterd."""
+    return _FLAGS | _DOCKER_FLAGS if cluster.mesos_kind is MesosKind.CLUSTERD else {}
+
+
+def directories(cluster: Cluster, host: Host) -> list[Directory]:
+    """The directory of those flags, without which the agent does not start."""
+    return [Directory(path=_NO_NETWORKS)] if host.has(Role.AGENT) and agent_flags(cluster) else []
+
+
+def missing_flags(cluster: Cluster, host: Host) -> list[str]:
+    """Those of the flags that a preinstalled Clusterd needs from the inventory, and does not get."""
+    agent = cluster.agent(host)
+    needed = _FLAGS | (_DOCKER_FLAGS if "docker" in agent.containerizers else {})
+    return [flag for flag in needed if flag not in {*agent_flags(cluster), *agent.flags}]
 
 
 def refusals(cluster: Cluster, host: Host, facts: Facts) -> Iterator[Problem]:

@@ -15,13 +15,22 @@ from typing import NamedTuple
 from mesosctl.facts import Facts
 from mesosctl.model import Cluster, DiskType, Hardening, Host, Role, TaskLimits
 from mesosctl.model.cluster_cache import once_per_cluster
-from mesosctl.model.distribution import Capability, Clusterd, MesosTarball
+from mesosctl.model.distribution import Capability, MesosTarball
 from mesosctl.resources.types import Directory, File, FileReverted, Resource
 from mesosctl.settings.references import holds_secret
 from mesosctl.tasks import runtime_programs
 from mesosctl.tasks.common import agent_hostname, endpoint, is_address, zookeeper_logins, zookeeper_url
 from mesosctl.tasks.common import configuration_directory as configuration_directory
-from mesosctl.tasks.mesos import agent_identity, executor_tls, fault_domain, logins, offered, registry_logins, task_user
+from mesosctl.tasks.mesos import (
+    agent_identity,
+    clusterd,
+    executor_tls,
+    fault_domain,
+    logins,
+    offered,
+    registry_logins,
+    task_user,
+)
 from mesosctl.tasks.mesos import security as mesos_security
 from mesosctl.tasks.ssh_keys import node_key_path
 from mesosctl.templates import render
@@ -155,6 +164,7 @@ def marathon_logins(cluster: Cluster) -> tuple[str, ...]:
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     return [
         *_directories(cluster, host),
+        *clusterd.directories(cluster, host),
         *_renewal(cluster, host, facts),
         *_files(configuration_directory(cluster), _wanted(cluster, host, facts), services_of(host)),
         *logins.resources(cluster, host, facts),
@@ -241,7 +251,7 @@ def agent_flags(cluster: Cluster, host: Host, facts: Facts | None = None) -> dic
         flags["reconfiguration_policy"] = "additive"  # so that a running agent can gain them, and keep its tasks
     if is_address(host.address):
         flags["ip"] = host.address
-    flags |= _agent_flags_of_distribution(cluster)
+    flags |= _agent_flags_of_distribution(cluster) | clusterd.agent_flags(cluster)
     security = _agent_security_flags(cluster, host)
     given = {flag: value for flag, value in agent.flags.items() if flag != executor_tls.FLAG or flag not in security}
     return {**{flag: value for flag, value in flags.items() if value}, **security, **given}
@@ -251,8 +261,6 @@ def _agent_flags_of_distribution(cluster: Cluster) -> dict[str, str]:
     """The flags that only this distribution's agent has or needs; "" for those that are not set."""
     if isinstance(cluster.distribution, MesosTarball):
         return {"launcher_dir": f"{cluster.mesos.prefix}/libexec/mesos"}
-    if isinstance(cluster.distribution, Clusterd):
-        return {"systemd_enable_support": "false"}  # as its maker runs it; the unit's KillMode keeps the executors
     if not cluster.can(Capability.TASK_LIMITS):
         return {}
     return {

@@ -17,7 +17,7 @@ from mesosctl.facts import Facts
 from mesosctl.model import Cluster, Host, Role
 from mesosctl.model.distribution import Bundle, Clusterd, MesosPackages, MesosTarball
 from mesosctl.resources.types import Archive, Command, File, FileReverted, Link, Packages, Resource
-from mesosctl.tasks import runtime_programs
+from mesosctl.tasks import rpm_key, runtime_programs
 from mesosctl.tasks.apt_key import signing_key
 from mesosctl.tasks.mesos import clusterd, sbin, start_scripts
 from mesosctl.tasks.mesos.python import platform_of, python_of, runs_bundled, runs_mesos
@@ -297,7 +297,9 @@ def _packages(cluster: Cluster, source: MesosPackages, host: Host, facts: Facts)
         return [*_no_packages(facts), packages]
     key = source.gpg_key or ""
     if facts.package_manager != "apt":
-        return [File(path=REPO, content=render(REPO[1:], Repository(source.repository, key))), packages]
+        is_fetched = key and not cluster.bundle
+        renewal = [rpm_key.renewal(cluster, "signing key of Mesos' packages", address=key)] if is_fetched else []
+        return [File(path=REPO, content=render(REPO[1:], Repository(source.repository, key))), *renewal, packages]
     prerequisites: list[Resource] = []
     if "https://" in (source.repository + key):
         prerequisites.append(Packages(names=("ca-certificates",), manager="apt", proxy=environment(cluster)))

@@ -50,12 +50,15 @@ class MesosUnit(NamedTuple):
     """The service does not start while one is not mounted: a database would find its volume empty."""
     control_group: str
     """Created before each start of the agent; "" for none."""
+    controllers: str
 
 
 class HelperScript(NamedTuple):
     program: str
     prefix: str
     log_dir: str
+    control_group: str
+    controllers: str
 
 
 def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
@@ -64,10 +67,13 @@ def resources(cluster: Cluster, host: Host, facts: Facts) -> list[Resource]:
     removals = [resource for program in gone for resource in _retired(program, facts)]
     prefix = cluster.mesos.prefix
     if facts.init != "systemd":
+        group, controllers = clusterd.control_group(cluster, host), clusterd.controllers(cluster, host)
         return removals + [
             File(
                 path=_unit_path(program, facts),
-                content=render("etc/init.d/mesos", HelperScript(program, prefix, cluster.mesos.log_dir)),
+                content=render(
+                    "etc/init.d/mesos", HelperScript(program, prefix, cluster.mesos.log_dir, group, controllers)
+                ),
                 mode="0755",
                 notify=(program,),
             )
@@ -98,6 +104,7 @@ def _unit(cluster: Cluster, host: Host, program: str) -> MesosUnit:
         directories=tuple(dict.fromkeys(directories)),
         mount_points=tuple(disk.path for disk in disks if disk.type is DiskType.MOUNT),
         control_group=clusterd.control_group(cluster, host),
+        controllers=clusterd.controllers(cluster, host),
     )
 
 

@@ -14,7 +14,7 @@ from mesosctl.inspection.check.all_checks import findings
 from mesosctl.inventory.load import load_inventory
 from mesosctl.model import Cluster, Role
 from mesosctl.problems import Severity
-from mesosctl.resources.types import File, Packages
+from mesosctl.resources.types import Directory, File, Packages
 from mesosctl.tasks import ports, safety_checks
 from mesosctl.tasks.mesos import configuration, package, service
 
@@ -22,6 +22,7 @@ DEBIAN = assumed("debian")
 UBUNTU = replace(DEBIAN, os_id="ubuntu", os_version="24.04", os_codename="noble")
 TRIXIE = replace(DEBIAN, os_version="13", os_codename="trixie")
 MIRRORED = "distribution: {name: clusterd, mirror: https://mirror.example.com/a/}"
+TARBALL = f"distribution: {{tarball: https://mirror.example.com/clusterd.tar.gz, sha256: {'a' * 64}}}"
 FLAG = "mesos: {agent: {flags: {cleanup_log_files: 7}}}"
 
 
@@ -72,6 +73,15 @@ def test_what_would_be_ignored_is_rejected(tmp_path: Path, lines: list[str], mes
         loaded(tmp_path, *lines)
 
 
+@pytest.mark.parametrize("line", [MIRRORED, TARBALL, "distribution: {packages: [aventer-mesos]}"])
+def test_every_source_gets_the_flags_whose_defaults_fail(tmp_path: Path, line: str) -> None:
+    cluster = loaded(tmp_path, line)
+    flags = configuration.agent_flags(cluster, cluster.hosts[0])
+    assert flags["systemd_enable_support"] == "false"
+    for flag in ("network_cni_config_dir", "network_cni_plugins_dir"):
+        assert Directory(path=flags[flag]) in configuration.resources(cluster, cluster.hosts[0], DEBIAN)
+
+
 def test_a_system_without_packages_needs_a_mirror(tmp_path: Path) -> None:
     def refused(line: str, facts: Facts) -> list[str]:
         return [refusal.id for refusal in safety_checks.refusals(loaded(tmp_path, line), {"h": facts})]
@@ -86,7 +96,7 @@ def test_a_system_without_packages_needs_a_mirror(tmp_path: Path) -> None:
         ("clusterd", False, "v2", Severity.OK),
         ("clusterd", False, "v1", Severity.WARNING),
         ("{packages: [aventer-mesos]}", False, "v2", Severity.OK),
-        ("preinstalled", True, "v2", Severity.OK),
+        ("preinstalled", True, "v2", Severity.WARNING),
         ("preinstalled", False, "v2", Severity.ERROR),
         ("{packages: [mesos]}", False, "v1", Severity.OK),
     ],
@@ -104,6 +114,9 @@ def test_clusterd_wants_the_cgroups_that_apache_cannot_use(
     [
         ([MIRRORED], ["/sys/fs/cgroup/mesos"]),
         ([MIRRORED, "mesos: {agent: {flags: {cgroups_root: tasks}}}"], ["/sys/fs/cgroup/tasks"]),
+        (["distribution: preinstalled"], ["/sys/fs/cgroup/mesos"]),
+        ([TARBALL.replace("clusterd", "mesos")], ["/sys/fs/cgroup/mesos"]),
+        ([MIRRORED, "mesos: {agent: {flags: {isolation: cgroups/mem}}}"], ["/sys/fs/cgroup/mesos", "+memory"]),
         ([], []),
     ],
 )
