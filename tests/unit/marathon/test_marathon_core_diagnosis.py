@@ -49,6 +49,18 @@ def test_a_crash_loop_is_over_when_a_task_outlives_the_earlier_ones() -> None:
     assert told(world) == ("running", "", "")
 
 
+def test_two_restarts_of_docker_are_no_lasting_crash_loop() -> None:
+    world = crash_loop(1)
+    world.clock.advance(12)
+    task = launch(world)
+    world.clock.advance(200)
+    crash(world, task, "Container exited with status 125")
+    world.clock.advance(12)
+    launch(world)
+    world.clock.advance(11)
+    assert told(world) == ("running", "", "")
+
+
 def test_one_crash_is_over_with_the_restart_and_a_long_run_begins_a_new_count() -> None:
     world = crash_loop(1)
     world.clock.advance(12)
