@@ -1,4 +1,4 @@
-"""A run: a set of hosts, and one program per host and stage.
+"""A run: a set of hosts, and the programs that check and change them.
 
 Hosts work in parallel, in a sliding window. A host that fails drops out, and the others continue. `Run` keeps a
 connection per host from its first program to its last, collects the report, and takes the lock of every host that it
@@ -10,6 +10,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Collection, Iterator, Sequence
+from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import partial
@@ -39,7 +40,7 @@ from mesosctl.model.report import (
 )
 from mesosctl.resources.program import PLAN, Lock, Mode
 from mesosctl.resources.reader import ResultReader
-from mesosctl.resources.types import Delivery, Resource
+from mesosctl.resources.types import Delivery, Resource, Service, ServiceRemoved
 from mesosctl.settings.mask import Mask
 from mesosctl.support.frozen import frozen
 from mesosctl.support.text import host_list
@@ -86,6 +87,10 @@ class Run:
         self.hosts = list(cluster.hosts if hosts is None else hosts)
         self.facts: dict[str, Facts] = {}
         self.options = options or Options()
+        self.writes: Counter[str] = Counter()
+        """How many programs may have changed each host."""
+        self.service_changes = 0
+        """How often a service of any host was changed, or has failed."""
         self.mask = Mask(cluster)
         self.report = Report(run_id=lock.on_host.run if lock else new_run_id(), cluster=cluster.name, action=action)
         self.report.hosts = {host.name: HostReport(host=host.name) for host in self.hosts}
@@ -237,7 +242,6 @@ class Run:
         With `unlock` a final run releases the host's lock at the end. Raises TransportError.
         """
         unlock = unlock and self._final
-        report = self.report.hosts[host.name]
         results = self.at(host, stage).results
 
         def started(index: int, wait: str) -> None:
@@ -250,7 +254,11 @@ class Run:
             if result.status is Status.PENDING:
                 services = frozenset(resources[index].notify)
                 self._dirty[host.name] = self._dirty.get(host.name, frozenset()) | services
+            elif result.status in (Status.CHANGED, Status.FAILED):
+                self.service_changes += isinstance(resources[index], Service | ServiceRemoved)
 
+        if mode.write:
+            self.writes[host.name] += 1
         if mode.write and not mode.revert:
             self._upload(host, stage, resources)
         with self._locking(host, writes=mode.write, unlock=unlock) as lock:
@@ -273,7 +281,41 @@ class Run:
                 results.extend(program.reader.skipped())
         if any(result.status is Status.CHANGED for result in reader.results.values()):
             self.connection(host).log_out()
-        report.notes += [note for note in reader.notes if note not in report.notes]
+        self.add_results(host, stage, (), reader.notes)
+
+    def look(
+        self, host: Host, stage: str, resources: Sequence[Resource], mode: Mode, dirty: frozenset[str]
+    ) -> tuple[ResultReader, TransportError | None]:
+        """Check the resources of several stages. Returns the answer as far as it came, and why it ended early.
+
+        The time counts for `stage`, the first of them. For `dirty` see `compile_program`.
+        """
+        self._tell(lambda: self._listener.host_started(host.name, stage))
+        started, timeout = time.monotonic(), self.options.step_timeout
+        reader, failure = ResultReader(resources, "", mask=self.mask), None
+        try:
+            with self._locking(host, writes=mode.before_writing) as lock:
+                program = HostProgram(
+                    host.name, resources, mode, mask=self.mask, step_timeout=timeout, lock=lock, dirty=dirty
+                )
+                reader = program.reader
+                program.run(partial(self._execute, host))
+        except TransportError as error:
+            if error.cause == "interrupted":
+                raise
+            failure = error
+        finally:
+            self.at(host, stage).seconds += time.monotonic() - started
+        return reader, failure
+
+    def add_results(self, host: Host, stage: str, results: Sequence[Result], notes: Sequence[str]) -> None:
+        """Add to the report of a host, and tell the listener."""
+        self.at(host, stage).results.extend(results)
+        with self._told:
+            for result in results:
+                self._listener.result(host.name, stage, result)
+        report = self.report.hosts[host.name]
+        report.notes += [note for note in notes if note not in report.notes]
 
     def dry_run(self, host: Host, resources: Sequence[Resource], mode: Mode = PLAN) -> ResultReader:
         """What a host would change, without a trace in the report. Any host of the cluster. Raises TransportError."""

@@ -107,7 +107,7 @@ class StageRun:
         members = self._dry_run(hosts)
         self._ask_other_members(role, members)
         ensemble = len(self.run.cluster.with_role(role))
-        mine = {host.name: host for host in self.run.alive if host in hosts}
+        mine = {host.name: host for host in hosts if self.run.is_alive(host.name)}
         together, one_by_one = rolling.order(members, majority(ensemble) if quorum else 0)
         self._at_once([mine[name] for name in together if name in mine])
         for name in mine.keys() & set(together):
@@ -145,7 +145,7 @@ class StageRun:
             if host.name in self.run.report.hosts or not services:
                 continue
             try:
-                dry_run = self.run.dry_run(host, services[:1])
+                dry_run = self.run.dry_run(host, services[:1], RESTARTS)
             except TransportError:
                 continue
             members[host.name] = rolling.RollingMember(rolling.member(dry_run).mode, restarts=False)

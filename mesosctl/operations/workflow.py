@@ -8,6 +8,7 @@ from functools import partial
 
 from mesosctl import tasks
 from mesosctl.engine.limit import Limit
+from mesosctl.engine.look import Look
 from mesosctl.engine.run import Run
 from mesosctl.engine.stage import StageRun
 from mesosctl.engine.step import Step
@@ -44,37 +45,38 @@ def ensemble_steps() -> list[Step]:
 def execute(run: Run, steps: Sequence[Step], mode: Mode, *, cluster: Cluster) -> None:
     """Take the hosts of a run that has passed the gate through the steps, backwards with `mode.revert`.
 
-    A step begins when all hosts have finished the one before, and the components' hooks work in between. `cluster` is
-    the run's, completed for these steps.
+    A step visits the hosts on which the look finds work. It begins when all hosts have finished the one before, and the
+    components' hooks work in between. `cluster` is the run's, completed for these steps.
     """
     if (cluster.keys, cluster.vault) != (run.cluster.keys, run.cluster.vault):
         run.mask = Mask(cluster)
     if mode.revert:
         for step in reversed(steps):
-            _take(run, cluster, step, mode, joins=False, last=step is steps[0])
+            _take(run, run.alive, cluster, step, mode, last=step is steps[0])
         return
     if not mode.write:
         package_removals.announce(run)
     active = [hook(run, steps, mode) for hook in hooks.HOOKS]
     # Decided before any change: a single master exits when ZooKeeper restarts for long, and later facts may miss it.
     joins = any(MASTER in facts.running for facts in run.facts.values())
-    for step in steps:
+    steps = [replace(step, resources=partial(_wanted, step, joins=joins)) for step in steps]
+    look = Look(run, steps, mode)
+    for position, step in enumerate(steps):
         for hook in active:
             if not (prepared := hook.before(step.stage, cluster)):
                 return
             cluster = prepared
         last = step is steps[-1] and not any(hook.has_work_after for hook in active)
-        _take(run, cluster, step, mode, joins=joins, last=last)
+        hosts = look.narrow(position, cluster) if len(steps) > 1 else run.alive  # a look would save no program
+        if hosts:
+            _take(run, hosts, cluster, step, mode, last=last)
     for hook in active:
         if hook.has_work_after and not run.report.failed:
             hook.after(cluster)
 
 
-def _take(run: Run, cluster: Cluster, step: Step, mode: Mode, *, joins: bool, last: bool) -> None:
-    resources = {
-        host.name: _wanted(step, cluster, cluster.host(host.name), run.facts[host.name], joins=joins)
-        for host in run.alive
-    }
+def _take(run: Run, hosts: Sequence[Host], cluster: Cluster, step: Step, mode: Mode, *, last: bool) -> None:
+    resources = {host.name: step.resources(cluster, cluster.host(host.name), run.facts[host.name]) for host in hosts}
     stage = StageRun(run=run, name=step.stage.name, resources=resources, mode=mode, last=last)
     stage.take(quorum_role=step.stage.quorum_role, rolling_role=step.stage.rolling_role, canary=step.stage.canary)
 

@@ -61,7 +61,7 @@ is_shared() { [ -n "$2" ] && ! recorded "created $1" && sort_entries "$1" "$2" &
 # put_directory INDEX MODE OWNER PATH NOTIFY ENTRIES
 put_directory() {
 	if [ -d "$4" ]; then
-		[ -z "$6" ] || [ "$w" = 0 ] || is_ours "$4" || record "adopted $4" || unwritten "$1" $S/manifest
+		if [ -n "$6" ] && ! is_ours "$4" && writes "$1"; then record "adopted $4" || unwritten "$1" $S/manifest; fi
 		if same "$2" "$3" "$4"; then say "$1" ok; return; fi
 		if is_shared "$4" "$6"; then say "$1" ok "shared with others: mode and owner are kept"; return; fi
 		_why="mode and owner $(stat -L -c '%a %U:%G' "$4") become $2 $3"

@@ -3,7 +3,8 @@
 # Set by the head of the program: n (nonce of result lines), w (1: change, 0: dry run), d (1: send old content for
 # diffs), hush (1: not of this resource, its content is secret), dirty (services that an earlier stage of a dry run would
 # restart), limit (seconds a step may take), all_paths and all_packages (those of all its resources: one process reads
-# their state, which holds until the program changes something).
+# their state, which holds until the program changes something), before_writing (1: this dry run decides which stages
+# a run visits).
 # S holds what is needed to undo everything: `manifest` (a line for each thing done), `original/` (what files held before)
 # and `dirty/` (services whose process has not read its present configuration); and a log, `changes`. A later release that
 # keeps other notes there puts a file `format` beside them.
@@ -16,6 +17,7 @@ hush=
 marks=
 clock=
 has_changed=
+differs=
 unread_paths=1
 umask 077
 LC_ALL=C
@@ -28,8 +30,12 @@ cd /
 # has failed.
 say() {
 	told="$told$n $1 $2 ${3-}$nl"
-	case $2 in begin) note_step "$1"; speak ;; failed) speak ;; changed) has_changed=1; log_change "$1" ;; esac
+	case $2 in begin) note_step "$1"; speak ;; failed) speak ;; changed) has_changed=1; log_change "$1" ;; pending) differs=1 ;; esac
 }
+
+# writes INDEX: whether the program may do work that is not reported as a change, such as tidying up after an interrupted
+# run. A dry run says that there is some, so that the stage is not skipped.
+writes() { [ "$w" = 1 ] || ! say "$1" unfinished; }
 
 # log_change INDEX: adds a line to the host's log of changes, which `mesosctl audit --all` reads: the time, `by` (run,
 # operator and action) and the resource. A full disk does not make the change fail.
@@ -206,7 +212,7 @@ put_file() {
 	[ ! -c "$5" ] || _sums=
 	case "$nl$_sums$nl" in
 	*"$nl$2  $5$nl"*)
-		[ ! -e "$t" ] || [ "$w" = 0 ] || rm -f "$t"
+		if [ -e "$t" ] && writes "$1"; then rm -f "$t"; fi
 		if same "$3" "$4" "$5"; then say "$1" ok; return 1; fi
 		_why="mode and owner $(stat -L -c '%a %U:%G' "$5") become $3 $4"
 		say "$1" does permissions

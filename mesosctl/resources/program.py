@@ -6,7 +6,7 @@ directories are checked with one `sha256sum` and one `stat`, and all packages wi
 further processes. Result lines begin with a random nonce, because login shells print what they like:
 
     NONCE INDEX ok|changed|pending|failed|skipped MESSAGE
-    NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS
+    NONCE INDEX begin [WHAT IT WAITS FOR] | old BASE64 | out LINE | note LINE | member MODE | does ACTIONS | unfinished
     NONCE held_by|awaited LOCK
     NONCE end
 
@@ -20,7 +20,9 @@ import hashlib
 import importlib.resources
 import re
 import shlex
-from collections.abc import Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 from itertools import groupby
 
 from mesosctl.resources.types import (
@@ -57,6 +59,8 @@ PARTS = (
 
 _FUNCTION = re.compile(r"^(\w+)\(\) \{(?: .*|\n(?:.*\n)*?\})\n", re.MULTILINE)
 """A definition in the prelude: one line, or all lines up to a closing brace in the first column."""
+_FUNCTIONS = re.compile(r"((?:^\w+\(\) \{(?: .*|\n(?:.*\n)*?\})\n)+)", re.MULTILINE)
+"""A series of such definitions."""
 _WORD = re.compile(r"(?<![\w$./-])[a-z_]+(?![\w=./\\-])")
 """A word that can be a command, unlike a variable or a part of a path."""
 _PLAIN_CHECK = re.compile(r"(\[|grep -qs?|cmp -s)( '[^']*'| [\w./:=!\]-]+)+( 2>/dev/null)?")
@@ -80,7 +84,10 @@ class Mode:
     diff: bool = False
     """Send old content, so that diffs can be made."""
     only_restarts: bool = False
-    """A dry run that only has to tell which services would restart. Others may be reported as up to date."""
+    """A dry run that only has to tell which services would restart, and what the members of a voting service are.
+    Others may be reported as up to date."""
+    before_writing: bool = False
+    """A dry run that decides where to write. It also finds the services that a run would have to wait for."""
 
 
 PLAN = Mode(write=False, diff=True)
@@ -117,7 +124,7 @@ def compile_program(
     unlock: bool = False,
     dirty: frozenset[str] = frozenset(),
 ) -> str:
-    """The program for one host and stage.
+    """The program that checks or changes these resources of a host.
 
     `step_timeout` is in seconds for one package or service step. `dirty` names services that earlier stages of a dry
     run would restart. With `unlock` the lock is released when the program ends, also if it fails.
@@ -130,8 +137,27 @@ def compile_program(
         body.append(f"managed={_q(' '.join(managed))}\n")
     if mode.only_restarts:
         body.append("only_restarts=1\n")
-    body += _steps_back(resources) if mode.revert else _steps(resources)
+    if mode.before_writing:
+        body.append("before_writing=1\n")
+    if mode.revert:
+        body += _steps_back(resources)
+    else:
+        body += _steps(resources if mode.write else [_for_checking(item, mode) for item in resources], write=mode.write)
     return assemble(body, nonce=nonce, write=mode.write, lock=lock, unlock=unlock)
+
+
+def _for_checking(item: Resource, mode: Mode) -> Resource:
+    """The resource without what a dry run does not use. A proxy would also reach the checks of later stages."""
+    if isinstance(item, Command):
+        return replace(item, apply="")
+    if isinstance(item, Packages):
+        return replace(item, proxy=(), may_go_early=False)
+    if isinstance(item, PackageVersions):
+        return replace(item, proxy=())
+    if isinstance(item, Service):
+        ready = item.ready if mode.before_writing and item.start else ""
+        return replace(item, ready=ready, needs="", member=item.member if mode.only_restarts else "")
+    return item
 
 
 def _log_words(resources: Sequence[Resource], lock: Lock) -> str:
@@ -187,15 +213,45 @@ def _prelude(called: frozenset[str]) -> str:
     return statements + "".join(text for name, text in functions.items() if name in needed)
 
 
-def _steps(resources: Sequence[Resource]) -> Iterator[str]:
+def _steps(resources: Sequence[Resource], *, write: bool) -> Iterator[str]:
     yield _head(resources)
+    variables = _repeated_functions(resources)
+    yield from (f"{name}={_q(text)}\n" for text, name in variables.items())
     for batched, group in groupby(enumerate(resources), key=lambda item: isinstance(item[1], File | Directory)):
         if batched:
-            yield from _batch([(index, item) for index, item in group if isinstance(item, File | Directory)])
+            batch = [(index, item) for index, item in group if isinstance(item, File | Directory)]
+            yield from _batch(batch, write=write)
             continue
         for index, resource in group:
+            if isinstance(resource, Command):
+                yield _command(resource, index, variables)
+                continue
             companions = _companions(resource, resources[index + 1 :]) if isinstance(resource, Packages) else ""
             yield _hushed(resource, f"{_set(resource, index)}{companions}\n")
+
+
+def _repeated_functions(resources: Sequence[Resource]) -> dict[str, str]:
+    """The definitions of functions that several commands have, each with the name of a variable to carry it once.
+
+    They stay text, which each command evaluates in its own subshell, so their names cannot clash.
+    """
+    scripts = (script for item in resources if isinstance(item, Command) for script in (item.check, item.apply))
+    counts = Counter(definitions for script in scripts for definitions in _pieces(script)[1::2])
+    return {text: f"functions_{number}" for number, (text, count) in enumerate(counts.items()) if count > 1}
+
+
+@functools.lru_cache(maxsize=256)
+def _pieces(script: str) -> Sequence[str]:
+    """A script in pieces, of which every second is a series of function definitions."""
+    return _FUNCTIONS.split(script)
+
+
+def _command(item: Command, index: int, variables: Mapping[str, str]) -> str:
+    def word(script: str) -> str:
+        return "".join(f'"${variables[piece]}"' if piece in variables else _q(piece) for piece in _pieces(script))
+
+    plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
+    return f"command_ {index} {word(item.check)} {word(item.apply)} {_q(_services(item))}{plain}\n"
 
 
 def _head(resources: Sequence[Resource]) -> str:
@@ -231,11 +287,12 @@ def _steps_back(resources: Sequence[Resource]) -> Iterator[str]:
         yield _hushed(resource, f"{_revert(resource, index)}\n")
 
 
-def _batch(batch: list[tuple[int, File | Directory]]) -> Iterator[str]:
+def _batch(batch: list[tuple[int, File | Directory]], *, write: bool) -> Iterator[str]:
     yield f"files {_q(' '.join(_path(item.path) for _, item in batch))}\n"
     for index, item in batch:
-        yield _directory(item, index) if isinstance(item, Directory) else _hushed(item, _file(item, index))
-    yield "flush\n"
+        yield _directory(item, index) if isinstance(item, Directory) else _hushed(item, _file(item, index, write))
+    if write:
+        yield "flush\n"
 
 
 def _hushed(item: Resource, step: str) -> str:
@@ -250,11 +307,13 @@ def _directory(item: Directory, index: int) -> str:
 
 
 @functools.lru_cache(maxsize=1024)  # most files are the same on many hosts
-def _file(item: File, index: int) -> str:
+def _file(item: File, index: int, write: bool) -> str:
     digest, mode, owner = hashlib.sha256(item.content.encode()).hexdigest(), _mode(item), _owner(item)
     # a mode that a new file can be given by umask costs no process
     masked = 0o666 & ~int(mode, 8) if int(mode, 8) & ~0o666 == 0 else 0o077
     words = _words(digest, mode, owner, _path(item.path), _escaped(item.path), _services(item), f"{masked:03o}")
+    if not write:
+        return f"put_file {index} {words}\n"
     steps = [] if owner == "root:root" else [f'chown {_q(owner)} "$t"']
     steps += [f'chmod {mode} "$t"'] if int(mode, 8) & ~0o666 else []
     steps.append(f'printf %s {_q(item.content)} >"$t"')
@@ -457,12 +516,6 @@ def _undone(item: Service | ServiceRemoved, index: int) -> str:
 @_set.register
 def _(item: ServiceRemoved, index: int) -> str:
     return f"unservice {index} {_words(item.name, item.manager, '0')}"
-
-
-@_set.register
-def _(item: Command, index: int) -> str:
-    plain = " 1" if _PLAIN_CHECK.fullmatch(item.check) else ""
-    return f"command_ {index} {_words(item.check, item.apply, _services(item))}{plain}"
 
 
 @_revert.register

@@ -67,9 +67,15 @@ class ResultReader:
         self.holder = ""
         """Who has the lock instead; see `engine.lock_holder`."""
         self.failed: Result | None = None
-        self.notes: list[str] = []
+        self.indexed_notes: list[tuple[int, str]] = []
+        self.unfinished: set[int] = set()
+        """The indices of resources that need no change, but leave work for a program that writes."""
         self.members: dict[int, str] = {}
         """The states of the voting services, by index."""
+
+    @property
+    def notes(self) -> list[str]:
+        return [note for _, note in self.indexed_notes]
 
     def line(self, line: str) -> None:
         """Takes one line of the program's output; lines without the nonce are noise of the login."""
@@ -96,7 +102,9 @@ class ResultReader:
         elif kind == "does":
             self._actions[int(index)] = frozenset(map(Action, text.split()))
         elif kind == "note":
-            self.notes.append(self._mask(text))
+            self.indexed_notes.append((int(index), self._mask(text)))
+        elif kind == "unfinished":
+            self.unfinished.add(int(index))
         elif kind == "member":
             self.members[int(index)] = text.strip()
         else:

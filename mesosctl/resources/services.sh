@@ -165,6 +165,14 @@ note_drop_ins() {
 	done
 }
 
+# is_unfinished ARGUMENTS…: those of `service`. Whether a program that writes has work with a service that needs no
+# change: a unit to reload, a mark to remove, or a wait until it is ready. Readiness is not probed after a difference,
+# because the host will be changed and then looked at again.
+is_unfinished() {
+	if [ -n "$stale" ] || [ -e "$S/dirty/$2" ] || recorded "restarting $2"; then return 0; fi
+	[ -z "$differs" ] && [ -n "$4" ] && [ -n "$active" ] && [ "$8" = 1 ] && [ "$6" = 0 ] && ! is_ready "$4"
+}
+
 # service INDEX NAME MANAGER READY SECONDS OPTIONAL RESTART START MEMBER LOG NEEDS PORT: the head of a dry run sets
 # only_restarts if nothing else is of interest.
 service() {
@@ -181,7 +189,7 @@ service() {
 		systemctl daemon-reload
 		unit "$2" "$3"
 	fi
-	if [ -n "$9" ] && [ "$w" = 0 ]; then
+	if [ -n "$9" ] && [ -n "${only_restarts-}" ]; then
 		_member=
 		[ -z "$active$_others" ] || _member=$( (eval "$9") 2>/dev/null)
 		say "$1" member "$_member"
@@ -215,7 +223,9 @@ service() {
 	[ -z "$_unmask" ] || _what="unmask${_what:+ and }$_what"
 	[ -z "$_what" ] || say "$1" does "$_do $_enable"
 	if [ "$w" = 0 ]; then
-		if [ -n "$_what" ]; then say "$1" pending "$_what"; else say "$1" ok; fi
+		if [ -n "$_what" ]; then say "$1" pending "$_what"; return; fi
+		if [ -n "${before_writing-}" ] && is_unfinished "$@"; then say "$1" unfinished; fi
+		say "$1" ok
 		return
 	fi
 	[ -z "$_what" ] || say "$1" begin

@@ -1,4 +1,4 @@
-"""What a run costs a host, in counts that do not depend on the machine's load: processes, SSH sessions and bytes."""
+"""What a run costs a host, in counts that do not depend on the machine's load: processes, round trips and bytes."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from unittest import mock
 
 from mesosctl.cli import root
+from mesosctl.transport import Completed
 from mesosctl.transport.session import CommandSession
 from mesosctl.transport.ssh import SshConnection
 
@@ -30,19 +31,22 @@ class Cost:
     processes: int = 0
     """All that descend from sshd, including those of the login. Threads do not count."""
     sessions: int = 0
+    round_trips: int = 0
+    """The programs that were sent. The client waits for the answer to each."""
     sent: int = 0
     """Bytes of programs and files."""
     programs: Counter[str] = field(default_factory=Counter)
     """How often each program was executed: where to look when there are too many processes."""
 
     def within(self, budget: Cost) -> bool:
-        return self.processes <= budget.processes and self.sessions <= budget.sessions and self.sent <= budget.sent
+        counts = ("processes", "sessions", "round_trips", "sent")
+        return all(getattr(self, count) <= getattr(budget, count) for count in counts)
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=290, sessions=1, sent=445_000),
-    ("plan",): Cost(processes=215, sessions=1, sent=298_000),
-    ("status",): Cost(processes=195, sessions=1, sent=17_000),
+    ("bootstrap", "--yes"): Cost(processes=290, sessions=1, round_trips=4, sent=445_000),
+    ("plan",): Cost(processes=215, sessions=1, round_trips=3, sent=298_000),
+    ("status",): Cost(processes=195, sessions=1, round_trips=1, sent=17_000),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
 
@@ -62,13 +66,17 @@ def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
     """Count what this process asks of hosts, given their sshds' process ids by name. Read the costs afterwards."""
     costs = {name: Cost() for name in sshds}
     cost_of: dict[CommandSession, Cost] = {}
-    begin, send = SshConnection._begin, CommandSession.send
+    begin, run, send = SshConnection._begin, SshConnection.run, CommandSession.send
 
     def counted_begin(connection: SshConnection, *arguments: Any) -> CommandSession:
         session = begin(connection, *arguments)
         cost_of[session] = costs[connection._host.name]
         cost_of[session].sessions += 1
         return session
+
+    def counted_run(connection: SshConnection, *arguments: Any, **options: Any) -> Completed:
+        costs[connection._host.name].round_trips += 1
+        return run(connection, *arguments, **options)
 
     def counted_send(session: CommandSession, data: bytes) -> bool:
         cost_of[session].sent += len(data)
@@ -78,6 +86,7 @@ def counting(sshds: Mapping[str, int]) -> Iterator[dict[str, Cost]]:
         for name, pid in sshds.items():
             stack.enter_context(_traced(pid, costs[name]))
         stack.enter_context(mock.patch.object(SshConnection, "_begin", counted_begin))
+        stack.enter_context(mock.patch.object(SshConnection, "run", counted_run))
         stack.enter_context(mock.patch.object(CommandSession, "send", counted_send))
         yield costs
 

@@ -1,17 +1,21 @@
 """A thousand hosts, played by one process: an SSH server that answers the engine's programs, far away.
 
-Run as a program (`python -m tests.bench.fake_ssh_hosts FOLDER PORT LATENCY`) it is that server. It runs no shell: it
-reads the program that arrives and prints what a host would that holds everything already. Half of the latency is added
-in each direction, so one round trip takes LATENCY seconds.
+Run as a program (`python -m tests.bench.fake_ssh_hosts FOLDER PORT LATENCY RESULT`) it is that server. It runs no
+shell: it reads the program that arrives, and prints the facts of a new host, or RESULT for each resource. Half of the
+latency is added in each direction, so one round trip takes LATENCY seconds.
 """
 
 from __future__ import annotations
 
 import asyncio
+import platform
 import re
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -24,36 +28,62 @@ from tests.ports import free_port
 BEGIN = re.compile(r"echo (\w+)-'begin'")
 """What every program prints first."""
 NONCE = re.compile(r"^n=(\S+) w=", re.MULTILINE)
-STEPS = re.compile(r"^(?:if put_file|command_) (\d+) ", re.MULTILINE)
-FACTS = "os debian|12|bookworm|\nmanager apt\ninit systemd\nkernel host 6.1.0 x86_64\nhome root /root\n"
+STEPS = re.compile(
+    r"^(?:if )?(?:put_file|put_directory|restore|block|setting|link|account|packages|archive|(?:un)?service|command_)"
+    r" (\d+) ",
+    re.MULTILINE,
+)
+FACTS = f"""\
+os debian|12|bookworm|
+manager apt
+init systemd
+kernel host 6.1.0 {platform.machine()}
+home root /root
+group root root
+cpus 8
+memory 16000000
+libc glibc 2.36
+python /usr/bin/python3 Python {platform.python_version()}
+"""
 
 
-def sample(folder: Path, hosts: int, *, latency: float, timeout: float) -> Sample:
-    """Take so many hosts through the payload. RuntimeError where not all of them got through."""
+@dataclass(frozen=True)
+class Crowd:
+    """How to log in to the hosts. Each has an `address` of the benchmark's targets."""
+
+    port: int
+    host_key: str
+    key: Path
+
+
+@contextmanager
+def serving(folder: Path, *, latency: float, result: str = "ok") -> Iterator[Crowd]:
+    """Run the server, which reports this result for every resource."""
     folder.mkdir()
     for name in ("host_key", "id_ed25519"):
         subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "", "-f", folder / name], check=True)
     port = free_port("")
-    host_key = (folder / "host_key.pub").read_text().strip()
-    file = folder / "inventory.yaml"
-    file.write_text(inventory([f"h{n}" for n in range(1, hosts + 1)], port, [host_key] * hosts, folder / "id_ed25519"))
-    server = subprocess.Popen(
-        [sys.executable, "-m", "tests.bench.fake_ssh_hosts", str(folder), str(port), str(latency)],
-        cwd=Path(__file__).parents[2],
-        stdout=subprocess.PIPE,
-    )
-    try:
-        assert server.stdout is not None
-        server.stdout.readline()
+    command = [sys.executable, "-m", "tests.bench.fake_ssh_hosts", str(folder), str(port), str(latency), result]
+    with subprocess.Popen(command, cwd=Path(__file__).parents[2], stdout=subprocess.PIPE) as server:
+        try:
+            assert server.stdout is not None
+            server.stdout.readline()
+            yield Crowd(port, (folder / "host_key.pub").read_text().strip(), folder / "id_ed25519")
+        finally:
+            server.kill()
+
+
+def sample(folder: Path, hosts: int, *, latency: float, timeout: float) -> Sample:
+    """Take so many hosts through the payload. RuntimeError where not all of them got through."""
+    with serving(folder, latency=latency) as crowd:
+        file, names = folder / "inventory.yaml", [f"h{number}" for number in range(1, hosts + 1)]
+        file.write_text(inventory(names, crowd.port, [crowd.host_key] * hosts, crowd.key))
         found = measure(
             [sys.executable, "-m", "tests.bench.client", str(file)],
             folder / "log",
             timeout=timeout,
             env={"MESOSCTL_STATE": str(folder / "state")},
         )
-    finally:
-        server.kill()
-        server.wait()
     if found.status != 0:
         raise RuntimeError(f"the crowd: status {found.status}\n{(folder / 'log').read_text()[-2000:]}")
     return found
@@ -112,25 +142,26 @@ class FarLoop(asyncio.SelectorEventLoop):
         return await super().create_server(lambda: FarProtocol(protocol_factory(), self.delay), *args, **kwargs)
 
 
-async def _answer(process: asyncssh.SSHServerProcess[str]) -> None:
+async def _answer(result: str, process: asyncssh.SSHServerProcess[str]) -> None:
     while end := await process.stdin.readline():
         program = await process.stdin.readuntil("main </dev/null; exit\n")
         begin, named = BEGIN.match(program), NONCE.search(program)
         assert begin
         assert named
-        lines = FACTS.splitlines() if "tell clock" in program else [f"{step} ok" for step in STEPS.findall(program)]
+        results = [f"{step} {result}" for step in STEPS.findall(program)]
+        lines = FACTS.splitlines() if "tell clock" in program else results
         answer = "".join(f"{named[1]} {line}\n" for line in [*lines, "end"])
         process.stdout.write(f"{begin[1]}-begin\n{answer}{end}")
     process.exit(0)
 
 
-async def _serve(folder: Path, port: int) -> None:
+async def _serve(folder: Path, port: int, result: str) -> None:
     await asyncssh.listen(
         "",
         port,
         server_host_keys=[str(folder / "host_key")],
         authorized_client_keys=str(folder / "id_ed25519.pub"),
-        process_factory=_answer,
+        process_factory=partial(_answer, result),
         kex_algs=["curve25519-sha256", "curve25519-sha256@libssh.org"],
         backlog=1000,
         login_timeout=600,
@@ -141,4 +172,4 @@ async def _serve(folder: Path, port: int) -> None:
 
 if __name__ == "__main__":
     FarLoop.delay = float(sys.argv[3]) / 2
-    asyncio.Runner(loop_factory=FarLoop).run(_serve(Path(sys.argv[1]), int(sys.argv[2])))
+    asyncio.Runner(loop_factory=FarLoop).run(_serve(Path(sys.argv[1]), int(sys.argv[2]), sys.argv[4]))

@@ -67,4 +67,4 @@ def test_installed_services_are_found_in_the_notes_on_a_host() -> None:
 )
 def test_only_a_plain_check_runs_without_a_subshell(check: str, is_plain: bool) -> None:
     program = compile_program([Command(name="x", check=check, apply="true")], PLAN, nonce="n", step_timeout=1)
-    assert (" true '' 1\n" in program) is is_plain
+    assert (" '' '' 1\n" in program) is is_plain
