@@ -44,8 +44,8 @@ class Cost:
 
 
 CLUSTER = {
-    ("bootstrap", "--yes"): Cost(processes=290, sessions=1, round_trips=4, sent=445_000),
-    ("plan",): Cost(processes=215, sessions=1, round_trips=3, sent=298_000),
+    ("bootstrap", "--yes"): Cost(processes=225, sessions=1, round_trips=5, sent=128_000),
+    ("plan",): Cost(processes=180, sessions=1, round_trips=3, sent=116_000),
     ("status",): Cost(processes=195, sessions=1, round_trips=1, sent=17_000),
 }
 """Budgets of a secured host that runs ZooKeeper, a master, an agent with names, and Marathon, if nothing changes."""
